@@ -68,7 +68,7 @@ impl ChainWriter {
     }
 
     fn append(&mut self, action: Action, details: Details, id_of: impl FnOnce(NodeId, Seq) -> TransferId) {
-        let origin = action.parts().0.home();
+        let origin = action.triplet().0.home();
         let (run, extras) = self.unsettled.entry(origin).or_insert_with(|| {
             (Run { origin, first: self.bank.watermark(origin).next(), operations: Vec::new() }, Extras::default())
         });

@@ -348,7 +348,7 @@ impl PersistenceActor {
             return self.start_read(read, ctx);
         }
 
-        // The journal saves a checkpoint by adding one part to each write, so an idle node needs extra writes for it.
+        // The journal saves a checkpoint by adding one piece to each write, so an idle node needs extra writes for it.
         if self.journal.is_saving() {
             self.start_write(ctx);
         }

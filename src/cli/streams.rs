@@ -34,13 +34,14 @@ pub(super) fn to_stdout(text: &str) -> io::Result<()> {
     let joined = JOINED_LINE.get().map(|_| text.replace('\n', ""));
     JOINED_LINE.set(joined.as_ref().map(|_| true));
     let mut stdout = io::stdout().lock();
-    parts(joined.as_deref().unwrap_or(text))
-        .try_for_each(|part| wait_for_room(&stdout).and_then(|()| stdout.write_all(part)).and_then(|()| stdout.flush()))
+    chunks(joined.as_deref().unwrap_or(text)).try_for_each(|chunk| {
+        wait_for_room(&stdout).and_then(|()| stdout.write_all(chunk)).and_then(|()| stdout.flush())
+    })
 }
 
 pub(super) fn to_stderr(text: &str) -> io::Result<()> {
     let mut stderr = io::stderr().lock();
-    parts(text).try_for_each(|part| wait_for_room(&stderr).and_then(|()| stderr.write_all(part)))
+    chunks(text).try_for_each(|chunk| wait_for_room(&stderr).and_then(|()| stderr.write_all(chunk)))
 }
 
 /// Starts a thread that ends the process if a signal has arrived, and a write to stdout or stderr does not return.
@@ -67,7 +68,7 @@ pub(super) fn start_watchdog() {
 }
 
 /// Splits a text into parts that a pipe with any room takes at once.
-fn parts(text: &str) -> impl Iterator<Item = &[u8]> {
+fn chunks(text: &str) -> impl Iterator<Item = &[u8]> {
     text.as_bytes().chunks(PIPE_WRITE_BYTES)
 }
 

@@ -81,7 +81,7 @@ impl Chain {
         }
         let mut touched = BTreeSet::new();
         for entry in block.runs().iter().flat_map(|run| run.entries()) {
-            let (from, to, _) = entry.operation.parts();
+            let (from, to, _) = entry.operation.triplet();
             touched.extend([from, to]);
             if let Action::Hold { from, .. } = entry.operation.action {
                 self.holders.insert(from);

@@ -190,7 +190,7 @@ impl History {
     pub fn refused_by_form(identity: RequestIdentity, content: Content, refusal: &Refusal) -> Result<(), Violation> {
         let (from, _) = identity;
         let (to, amount) = content;
-        let opens = matches!(Action::of_parts(from, to, amount), Action::Open { .. });
+        let opens = matches!(Action::of_triplet(from, to, amount), Action::Open { .. });
         let is_correct = match refusal {
             Refusal::AmountZero => amount == Amount::ZERO,
             Refusal::SameAccount => from == to && !opens,

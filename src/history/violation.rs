@@ -109,11 +109,11 @@ impl fmt::Display for Violation {
 
 /// Returns the content as text, such as `A→B 20` or `open x@A`.
 pub(super) fn content_text(from: AccountId, (to, amount): Content) -> String {
-    action_text_of(&Action::of_parts(from, to, amount))
+    action_text_of(&Action::of_triplet(from, to, amount))
 }
 
 pub(super) fn action_content(action: &Action) -> (AccountId, Content) {
-    let (from, to, amount) = action.parts();
+    let (from, to, amount) = action.triplet();
     (from, (to, amount))
 }
 
@@ -129,11 +129,11 @@ pub(super) fn outcome_text(outcome: &FinalDecision, (to, amount): Content) -> St
 /// Describes all facts about a request.
 pub(super) fn story_text(from: AccountId, story: &Story) -> String {
     let asked = story.asked.first().map_or_else(String::new, |(_, content)| content_text(from, *content));
-    let outcome_part = match &story.outcome {
+    let outcome_text = match &story.outcome {
         Some((outcome, content, answered)) => format!("{}, heard at {answered}", outcome_text(outcome, *content)),
         None => "no outcome was heard".to_owned(),
     };
-    format!("{asked}, asked for {} times, first at {}: {outcome_part}", story.asked.len(), story.first_asked())
+    format!("{asked}, asked for {} times, first at {}: {outcome_text}", story.asked.len(), story.first_asked())
 }
 
 /// Describes an entry that a request has become.

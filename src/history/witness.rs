@@ -125,7 +125,7 @@ impl<'a> Witness<'a> {
         let not_asked = |(identity, executions): (&RequestIdentity, &Vec<Executed>)| {
             let asked = self.history.stories.get(identity).map_or(&[][..], |story| &story.asked);
             let is_unrequested = |(origin, seq, content, _): &&Executed| {
-                let action = Action::of_parts(identity.0, content.0, content.1);
+                let action = Action::of_triplet(identity.0, content.0, content.1);
                 let entry = Entry { origin: *origin, seq: *seq, operation: Operation { id: identity.1, action } };
                 !asked.iter().any(|(_, requested_content)| requested_content == content)
                     && !self.evidence.chain.tip().is_within_an_account(&action)

@@ -136,7 +136,7 @@ fn put_null_first(schema: &mut RefOr<Schema>) {
     let RefOr::T(schema) = schema else { return };
     match schema {
         Schema::Object(object) => object.properties.values_mut().for_each(put_null_first),
-        Schema::AllOf(parts) => parts.items.iter_mut().for_each(put_null_first),
+        Schema::AllOf(all_of) => all_of.items.iter_mut().for_each(put_null_first),
         Schema::AnyOf(forms) => forms.items.iter_mut().for_each(put_null_first),
         Schema::OneOf(forms) => forms.items.sort_by_key(|form| json!(form)["type"] != "null"),
         _ => {}
@@ -146,17 +146,17 @@ fn put_null_first(schema: &mut RefOr<Schema>) {
 /// Merges a schema that consists of several types into one object. The document has always had it as one object, on
 /// which generated clients rely.
 fn as_one_object(schema: &RefOr<Schema>, schemas: &BTreeMap<String, RefOr<Schema>>) -> Option<RefOr<Schema>> {
-    let RefOr::T(Schema::AllOf(parts)) = schema else { return None };
+    let RefOr::T(Schema::AllOf(all_of)) = schema else { return None };
     let mut whole = Object::new();
-    whole.description.clone_from(&parts.description);
-    for part in &parts.items {
-        let part = match part {
+    whole.description.clone_from(&all_of.description);
+    for item in &all_of.items {
+        let item = match item {
             RefOr::Ref(named) => schemas.get(named.ref_location.rsplit('/').next()?)?,
-            part => part,
+            item => item,
         };
-        let RefOr::T(Schema::Object(part)) = part else { return None };
-        whole.properties.extend(part.properties.clone());
-        whole.required.extend(part.required.iter().cloned());
+        let RefOr::T(Schema::Object(item)) = item else { return None };
+        whole.properties.extend(item.properties.clone());
+        whole.required.extend(item.required.iter().cloned());
     }
     Some(Schema::Object(whole).into())
 }
@@ -208,7 +208,7 @@ fn matches_route(known: &str, path: &str) -> bool {
         && known
             .split('/')
             .zip(path.split('/'))
-            .all(|(known, part)| known == part || (known.starts_with('{') && !part.is_empty()))
+            .all(|(known, segment)| known == segment || (known.starts_with('{') && !segment.is_empty()))
 }
 
 fn methods(item: &PathItem) -> impl Iterator<Item = &'static str> {

@@ -373,21 +373,21 @@ fn in_brackets(content: &str, options: &TableOptions, read_amount: ReadAmount<'_
 
     // Among three words, tabs and blanks may be mixed. With more, a blank may be part of the amount.
     let is_separator = |c: &char| inner.contains(*c) && (*c != '\t' || inner.split_whitespace().count() > 3);
-    let parts: Vec<_> = match [';', '|', ',', '\t'].into_iter().find(is_separator) {
+    let fields: Vec<_> = match [';', '|', ',', '\t'].into_iter().find(is_separator) {
         Some(separator) => inner.split(separator).map(without_quotes).collect(),
         None => inner.split_whitespace().map(without_quotes).collect(),
     };
-    match parts[..] {
+    match fields[..] {
         [from, to, amount] => Triplet::read([from, to, amount], options, read_amount),
-        _ => Err(no_transfer(content, &parts)),
+        _ => Err(no_transfer(content, &fields)),
     }
 }
 
 /// Removes the quotes that programs write around the names of a triplet, either single or double ones.
-fn without_quotes(part: &str) -> &str {
-    let part = part.trim();
-    let inner = |quote| part.strip_prefix(quote)?.strip_suffix(quote);
-    inner('"').or_else(|| inner('\'')).map_or(part, str::trim)
+fn without_quotes(field: &str) -> &str {
+    let field = field.trim();
+    let inner = |quote| field.strip_prefix(quote)?.strip_suffix(quote);
+    inner('"').or_else(|| inner('\'')).map_or(field, str::trim)
 }
 
 fn shown(row: &str) -> String {
@@ -395,18 +395,18 @@ fn shown(row: &str) -> String {
 }
 
 /// Returns the error for a row that does not have the parts of a transfer.
-fn no_transfer(row: &str, parts: &[&str]) -> TripletFault {
+fn no_transfer(row: &str, fields: &[&str]) -> TripletFault {
     let row = shown(row);
     // The separator of the cells may also be in the amount: 1,000 or 1 000.
-    let split = match parts {
+    let split = match fields {
         [_, _, first, rest @ ..] if !rest.is_empty() => {
-            let digits = |part: &&str| part.len() == 3 && part.bytes().all(|byte| byte.is_ascii_digit());
+            let digits = |field: &&str| field.len() == 3 && field.bytes().all(|byte| byte.is_ascii_digit());
             (first.parse::<u16>().is_ok_and(|first| first < 1_000) && rest.iter().all(digits))
-                .then(|| parts[2..].concat())
+                .then(|| fields[2..].concat())
         }
         _ => None,
     };
-    if let ([_, _, first, second], None) = (parts, &split)
+    if let ([_, _, first, second], None) = (fields, &split)
         && let Some((written, instead)) = split_number(&Cell::plain(first), &Cell::plain(second), Separator::of(&row))
     {
         return TripletFault::Form(format!(
@@ -416,7 +416,7 @@ fn no_transfer(row: &str, parts: &[&str]) -> TripletFault {
     }
 
     let is_transfer = |cells| Triplet::read(cells, &TableOptions::default(), &mut amount_alone).is_ok();
-    TripletFault::Form(match (split, parts) {
+    TripletFault::Form(match (split, fields) {
         (Some(amount), _) => {
             format!("{row:?} is not a transfer; is its amount {amount}? write that without anything between its digits")
         }

@@ -295,12 +295,12 @@ pub fn balances_text<'a>(balances: impl IntoIterator<Item = (&'a AccountId, &'a 
 pub(crate) fn request_text(outcome: &json::OutcomeJson) -> String {
     match (outcome.action(), outcome.from) {
         (Some(action), _) if outcome.split.parts.len() > 1 => {
-            let accounts = |side: fn(&json::PartJson) -> AccountId| {
+            let accounts = |side: fn(&json::PaymentPartJson) -> AccountId| {
                 let mut names: Vec<_> = outcome.split.parts.iter().map(|part| side(part).whole().to_string()).collect();
                 names.dedup();
                 names.join(",")
             };
-            let (from, to, amount) = action.parts();
+            let (from, to, amount) = action.triplet();
             let details = details_text(Some(&outcome.details()));
             let kind = if matches!(action, Action::Hold { .. }) { "hold " } else { "" };
             let payers = accounts(|part| part.from);
@@ -398,7 +398,7 @@ pub(crate) fn receipt_lines(outcome: &json::OutcomeJson) -> String {
 pub(crate) fn request_text_of(order: &crate::client::CheckedLeg, action: &Action) -> String {
     use crate::ledger::Price;
 
-    let (from, to, amount) = action.parts();
+    let (from, to, amount) = action.triplet();
     if order.is_simple() && !order.manner.pays_part {
         return action_text_of(action);
     }

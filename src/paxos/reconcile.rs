@@ -78,17 +78,17 @@ struct Fetch {
     target: Height,
     /// True if a frame was requested and has not arrived.
     awaited: bool,
-    /// Number of times that a part of a long message has arrived since the frame was requested. Each counts as
+    /// Number of times that a chunk of a long message has arrived since the frame was requested. Each counts as
     /// progress, so that a slow link is not taken for a dead one.
-    parts: u32,
+    chunks: u32,
     /// The last heights of delivered frames that are not applied yet. There are at most two, so that one can be sent
     /// while the other is applied.
     delivered: Vec<Height>,
 }
 
-/// Limit of [`Fetch::parts`], for peers that only send other data. Parts are reported five times a second, so this is
+/// Limit of [`Fetch::chunks`], for peers that only send other data. Chunks are reported five times a second, so this is
 /// two minutes.
-const PARTS_MAX: u32 = 600;
+const CHUNKS_MAX: u32 = 600;
 
 /// State of the reconciliation.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -359,11 +359,11 @@ impl Reconcile {
         vec![act(ReconcileAction::Serve(from, BlocksRequest { to, ..request }))]
     }
 
-    /// Notes that a part of a long message has arrived. It may contain the requested blocks.
+    /// Notes that a chunk of a long message has arrived. It may contain the requested blocks.
     pub fn on_bytes(&mut self, from: NodeId) {
         let fetch = self.fetch.as_mut().filter(|fetch| fetch.from == from && fetch.awaited);
-        if let Some(fetch) = fetch.filter(|fetch| fetch.parts < PARTS_MAX) {
-            fetch.parts += 1;
+        if let Some(fetch) = fetch.filter(|fetch| fetch.chunks < CHUNKS_MAX) {
+            fetch.chunks += 1;
             self.progress = true;
         }
     }
@@ -394,7 +394,7 @@ impl Reconcile {
 
         // A late frame resumes the fetch from its sender. On a slow link, blocks of another peer would be late as well.
         let target = ack.unwrap_or(delivered).max(delivered);
-        let fetch = self.fetch.get_or_insert(Fetch { from, target, awaited: true, parts: 0, delivered: Vec::new() });
+        let fetch = self.fetch.get_or_insert(Fetch { from, target, awaited: true, chunks: 0, delivered: Vec::new() });
         if fetch.from == from {
             fetch.awaited = false;
             fetch.delivered.push(delivered);
@@ -459,7 +459,7 @@ impl Reconcile {
 
         let request = BlocksRequest { from: known.next(), to: fetch.target };
         fetch.awaited = true;
-        fetch.parts = 0;
+        fetch.chunks = 0;
         let from = fetch.from;
         if let Some(peer) = self.peers.get_mut(&from) {
             peer.has_open_request = true;
@@ -554,7 +554,7 @@ impl Reconcile {
                 // Blocks that only wait for their write count as a delivered frame. A peer's HELLO often follows right
                 // behind a large block, which would otherwise cross a slow connection twice.
                 let delivered = Vec::from_iter((self.learned > self.height).then_some(self.learned));
-                self.fetch = Some(Fetch { from, target, awaited: false, parts: 0, delivered });
+                self.fetch = Some(Fetch { from, target, awaited: false, chunks: 0, delivered });
                 let retry = act(ReconcileAction::Start(ReconcileTimer::Retry));
                 self.fetch_more().into_iter().chain([retry]).collect()
             }

@@ -7,7 +7,7 @@
 //! All waiting records become one atomic write (R8). Each write contains a new head, which describes the complete
 //! store. So missing data is always detected (R13).
 //!
-//! A checkpoint is a saved state of the bank. It is stored in *pieces* (`parts`), one in each write. A *stream* is a
+//! A checkpoint is a saved state of the bank. It is stored in *pieces*, one in each write. A *stream* is a
 //! sequence of numbered records, whose beginning can be *trimmed* off. A *field* is a single named value. The field
 //! *slot* holds the Acceptor's vote.
 
@@ -210,7 +210,7 @@ impl Journal {
     /// Returns true if a checkpoint is not completely written. Each write contains one piece of it, even if there are
     /// no other records.
     pub fn is_saving(&self) -> bool {
-        self.unwritten.has_parts()
+        self.unwritten.has_pieces()
     }
 
     /// Returns the head that the store holds when the last write is durable.
@@ -292,7 +292,7 @@ impl Journal {
                 self.head.peers = self.peers.len() as u64;
             }
             Record::Admitted => self.head.admitted = true,
-            Record::Checkpoint { parts, complete } => self.unwritten.add(parts, complete, self.head.state_last + 1),
+            Record::Checkpoint { pieces, complete } => self.unwritten.add(pieces, complete, self.head.state_last + 1),
         }
     }
 
@@ -343,10 +343,10 @@ impl Journal {
         self.head.promise = self.head.promise.max(Some(ballot));
     }
 
-    fn append_part(&mut self, part: Checkpoint) -> Append<Payload> {
+    fn append_piece(&mut self, piece: Checkpoint) -> Append<Payload> {
         let after = self.head.last_state_record();
         self.head.state_last += 1;
-        Append { stream: Stream::State, after, id: self.head.state_last, bytes: Payload::Checkpoint(Box::new(part)) }
+        Append { stream: Stream::State, after, id: self.head.state_last, bytes: Payload::Checkpoint(Box::new(piece)) }
     }
 
     /// Turns `draft` into one write: appends, the next piece of a checkpoint, trims, and the new head. `before` is the
@@ -381,9 +381,9 @@ impl Journal {
 
         // The previous checkpoint is trimmed only by the write that completes the next, so one is always whole.
         let mut trims = Vec::new();
-        if let Some(part) = self.unwritten.take_part() {
-            let height = part.at.height;
-            appends.push(self.append_part(part));
+        if let Some(piece) = self.unwritten.take_piece() {
+            let height = piece.at.height;
+            appends.push(self.append_piece(piece));
             let last = self.head.state_last;
             if let Some(first) = self.unwritten.finish_if_written(last) {
                 self.head.saved = Some(Saved { height, first, last });

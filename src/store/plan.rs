@@ -29,7 +29,7 @@ pub enum Payload {
     Log(Seq, Vec<Vec<Operation>>, Extras),
     /// Refused requests.
     Refused(RefusedBatch),
-    /// A part of a checkpoint.
+    /// A piece of a checkpoint.
     Checkpoint(Box<Checkpoint>),
     /// A vote.
     Slot(Slot),
@@ -46,7 +46,7 @@ impl Payload {
             Self::Block(block) => record::block(key, block),
             Self::Log(first, groups, extras) => record::log(key, *first, groups, extras),
             Self::Refused(batch) => record::refused(key, batch),
-            Self::Checkpoint(part) => record::checkpoint(key, part),
+            Self::Checkpoint(piece) => record::checkpoint(key, piece),
             Self::Slot(slot) => record::slot(key, slot),
             Self::Horizons(_) => unreachable!("horizons are several fields"),
             Self::Encoded(bytes) => bytes.clone(),

@@ -70,7 +70,7 @@ pub enum Kind {
     WalState = 11,
     /// A [`WalHeader`].
     WalHeader = 12,
-    /// A [`Checkpoint`], or a part of one.
+    /// A [`Checkpoint`], or a piece of one.
     Checkpoint = 13,
 }
 
@@ -267,9 +267,9 @@ pub fn head(head: &Head) -> Vec<u8> {
     encode_as(field::HEAD, head.level, Kind::Head, |bytes| codec::encode_into(bytes, head))
 }
 
-/// Encodes a part of a checkpoint.
-pub fn checkpoint(key: &str, part: &Checkpoint) -> Vec<u8> {
-    encode_as(key, part.at.level, Kind::Checkpoint, |bytes| codec::encode_into(bytes, part))
+/// Encodes a piece of a checkpoint.
+pub fn checkpoint(key: &str, piece: &Checkpoint) -> Vec<u8> {
+    encode_as(key, piece.at.level, Kind::Checkpoint, |bytes| codec::encode_into(bytes, piece))
 }
 
 /// Encodes a [`LogBatch`]. The operations stay in the groups in which they arrived, and are not copied.

@@ -12,7 +12,7 @@
 //! | `SERVER-BLOCKCHAIN-{node}` | stream, ids `{height}-0`, genesis `0-1` | the chain |
 //! | `SERVER-LOG-{node}` | stream, ids `{last seq of the batch}-0` | this node's unsettled entries |
 //! | `SERVER-REFUSED-{node}` | stream, ids `{record number}-0` | remembered refusals |
-//! | `SERVER-STATE-{node}` | stream, ids `{part number}-0` | the last checkpoint |
+//! | `SERVER-STATE-{node}` | stream, ids `{piece number}-0` | the last checkpoint |
 //! | `SERVER-PAXOS-{node}` | hash | single values, such as the epoch (the owner) and the head (the last write) |
 //! | `SERVER-SETTINGS-{node}` | hash | of a shop: a copy of the settings that its voters have sent |
 //!
@@ -180,10 +180,10 @@ impl RedisStore {
     fn run(&mut self, script: &'static str, arguments: &[Vec<u8>]) -> Result<ScriptReply, StoreError> {
         let reply =
             self.with_connection(CallKind::Write, |connection, keys| connection.run(script, keys, arguments))?;
-        let mut parts = self.expect_array(reply, StoreError::Unknown)?.into_iter().map(bytes);
-        let status = parts.next().flatten().unwrap_or_default();
+        let mut items = self.expect_array(reply, StoreError::Unknown)?.into_iter().map(bytes);
+        let status = items.next().flatten().unwrap_or_default();
         let found =
-            ScriptReply { status: text(&status), first: parts.next().flatten(), second: parts.next().flatten() };
+            ScriptReply { status: text(&status), first: items.next().flatten(), second: items.next().flatten() };
         match (found.status.as_str(), found.key_index()) {
             ("type", Some(key)) => Err(self.wrong_type(key, &found.second.unwrap_or_default())),
             _ => Ok(found),
@@ -330,10 +330,10 @@ impl Store for RedisStore {
             command.arg(key);
             connection.query(command)
         };
-        let mut parts = self.read_key(FIELDS, request)?.into_iter().map(bytes);
+        let mut items = self.read_key(FIELDS, request)?.into_iter().map(bytes);
         let mut fields = BTreeMap::new();
-        while let Some(name) = parts.next() {
-            let (Some(name), Some(value)) = (name, parts.next().flatten()) else {
+        while let Some(name) = items.next() {
+            let (Some(name), Some(value)) = (name, items.next().flatten()) else {
                 return Err(self.invalid_reply(StoreError::Unread));
             };
             let name = String::from_utf8(name)
@@ -357,11 +357,11 @@ impl Store for RedisStore {
         let arguments = [from.to_string(), to.to_string(), bytes_max.to_string()].map(String::into_bytes);
         let request =
             |connection: &mut RedisConnection, key: &str| connection.run(READ_SCRIPT, &[key.to_owned()], &arguments);
-        let mut parts = self.read_key(stream_key_index(stream), request)?.into_iter().map(bytes);
+        let mut items = self.read_key(stream_key_index(stream), request)?.into_iter().map(bytes);
 
         let mut records = Vec::new();
-        while let Some(entry) = parts.next() {
-            let (Some(entry), Some(record)) = (entry, parts.next()) else {
+        while let Some(entry) = items.next() {
+            let (Some(entry), Some(record)) = (entry, items.next()) else {
                 return Err(self.invalid_reply(StoreError::Unread));
             };
             let entry = text(&entry);

@@ -35,7 +35,7 @@ type RaisedHorizons = BTreeMap<Option<AccountId>, TransferId>;
 
 /// A decoded checkpoint.
 struct StoredCheckpoint {
-    /// The number of its first part.
+    /// The number of its first piece.
     first: u64,
     /// The rows except the balances, which are in `bank`.
     checkpoint: Checkpoint,
@@ -215,8 +215,8 @@ impl<'a> ChainReplay<'a> {
     fn compare(&self, stored: &StoredCheckpoint) -> Result<(), StoreError> {
         let mut found = stored.checkpoint.clone();
         let tail = (stored.checkpoint.at.tail_seq, stored.checkpoint.at.tail);
-        let computed = Checkpoint::parts(&self.bank, self.memory, &self.settled_at, tail, usize::MAX);
-        let mut computed = Checkpoint::joined(computed).expect("all parts are of one checkpoint");
+        let computed = Checkpoint::pieces(&self.bank, self.memory, &self.settled_at, tail, usize::MAX);
+        let mut computed = Checkpoint::joined(computed).expect("all pieces are of one checkpoint");
         computed.balances.clear();
         found.tidy(self.memory);
         computed.tidy(self.memory);
@@ -245,18 +245,18 @@ fn check_genesis(store: &mut dyn Store, genesis: &Genesis) -> Result<(), StoreEr
     Err(StoreError::corrupt(key, "it does not match the genesis in the store's identity record"))
 }
 
-/// Loads the last checkpoint. Also verifies the existing parts of the next one.
+/// Loads the last checkpoint. Also verifies the existing pieces of the next one.
 fn load_checkpoint(
     store: &mut dyn Store,
     head: &Head,
     genesis: &Genesis,
 ) -> Result<Option<StoredCheckpoint>, StoreError> {
     let mut next = head.saved.map_or(1, |saved| saved.first);
-    let mut parts = Vec::new();
+    let mut pieces = Vec::new();
     let mut balances = AccountsBuilder::default();
     for_each_record(store, Stream::State, 0, |id, bytes| {
         let key = Stream::State.key(id);
-        if id < next && parts.is_empty() {
+        if id < next && pieces.is_empty() {
             return Err(untrimmed_error(key));
         }
         if id != next {
@@ -267,10 +267,10 @@ fn load_checkpoint(
             return Err(StoreError::corrupt(key, what));
         }
 
-        let mut part: Checkpoint = record::decode(&key, Kind::Checkpoint, bytes)?;
+        let mut piece: Checkpoint = record::decode(&key, Kind::Checkpoint, bytes)?;
         if head.saved.is_some_and(|saved| id <= saved.last) {
-            balances.extend(std::mem::take(&mut part.balances));
-            parts.push(part);
+            balances.extend(std::mem::take(&mut piece.balances));
+            pieces.push(piece);
         }
         next = id + 1;
         Ok(())
@@ -280,7 +280,7 @@ fn load_checkpoint(
     }
 
     let Some(Saved { height, first, .. }) = head.saved else { return Ok(None) };
-    let checkpoint = Checkpoint::joined(parts).map_err(|what| damaged_checkpoint(first, what))?;
+    let checkpoint = Checkpoint::joined(pieces).map_err(|what| damaged_checkpoint(first, what))?;
     let bank = checkpoint.bank_with(balances, genesis).map_err(|what| damaged_checkpoint(first, what))?;
     if bank.height() != height || height > head.height || checkpoint.at.tail > height {
         return Err(damaged_checkpoint(first, "its heights do not match the head record"));

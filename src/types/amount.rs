@@ -29,18 +29,18 @@ pub enum AmountError {
 /// Returns advice on how to write the amount. If a text could mean two sums, the advice names both or none.
 fn remedy(text: &str) -> String {
     let (surroundings, number) = around_number(text);
-    let parts: Vec<&str> = number.split(is_between_digits).collect();
-    let is_number = !number.is_empty() && parts.iter().all(|part| part.bytes().all(|byte| byte.is_ascii_digit()));
-    let is_in_thousands = || parts[0].len() <= 3 && parts[1..].iter().all(|part| part.len() == 3);
-    let digits = parts.concat();
-    match parts[..] {
+    let groups: Vec<&str> = number.split(is_between_digits).collect();
+    let is_number = !number.is_empty() && groups.iter().all(|group| group.bytes().all(|byte| byte.is_ascii_digit()));
+    let is_in_thousands = || groups[0].len() <= 3 && groups[1..].iter().all(|group| group.len() == 3);
+    let digits = groups.concat();
+    match groups[..] {
         // 1.5E+05
         _ if text.contains(['e', 'E']) && text.parse::<f64>().is_ok() => {
             "with all its digits: a spreadsheet shortened it".to_owned()
         }
         _ if !is_number || !surroundings.is_empty() && !is_currency(&surroundings) => "such as 250".to_owned(),
         // People who write a currency mean whole units of it.
-        _ if !surroundings.is_empty() && (parts.len() == 1 || is_in_thousands()) => {
+        _ if !surroundings.is_empty() && (groups.len() == 1 || is_in_thousands()) => {
             format!("without a currency: {digits}00, if that unit is a cent")
         }
         [_] => "such as 250".to_owned(),
@@ -49,7 +49,7 @@ fn remedy(text: &str) -> String {
             let zero = if fraction.len() == 1 { "0" } else { "" };
             // Some programs write 250 as 250.0.
             let whole = match fraction {
-                "0" | "00" => format!("{}, or ", parts[..parts.len() - 1].concat()),
+                "0" | "00" => format!("{}, or ", groups[..groups.len() - 1].concat()),
                 _ => String::new(),
             };
             format!("without a fraction: {whole}{digits}{zero}, if that unit is a cent")

@@ -129,13 +129,13 @@ impl AccountId {
         })
     }
 
-    /// Creates an account from parts of valid names. Returns `None` if the name is too long.
-    pub(super) fn of_parts(parts: &[&str], home: NodeId) -> Option<Self> {
+    /// Creates an account by joining pieces of valid names. Returns `None` if the name is too long.
+    pub(super) fn of_texts(texts: &[&str], home: NodeId) -> Option<Self> {
         let mut name = [0; PART_NAME_BYTES_MAX];
         let mut length = 0;
-        for part in parts {
-            name.get_mut(length..length + part.len())?.copy_from_slice(part.as_bytes());
-            length += part.len();
+        for text in texts {
+            name.get_mut(length..length + text.len())?.copy_from_slice(text.as_bytes());
+            length += text.len();
         }
         Some(Self { home, name: Name(name) })
     }

@@ -41,7 +41,7 @@ impl DecimalMark {
         let amount = normalize(amount);
         let number = number_in(&amount);
         let (whole, rest) = number.split_once(['.', ','])?;
-        let are_digits = [whole, rest].iter().all(|part| part.bytes().all(|byte| byte.is_ascii_digit()));
+        let are_digits = [whole, rest].iter().all(|digits| digits.bytes().all(|byte| byte.is_ascii_digit()));
         let is_doubtful = are_digits && whole.len() <= 3 && !whole.starts_with('0') && rest.len() == 3;
         if is_doubtful { Self::last_in(number) } else { None }
     }
@@ -154,14 +154,14 @@ pub(crate) fn split_decimals(number: &str) -> Option<(String, &str)> {
 ///
 /// Further digits may be zeros, as in `25.0000`, or the error of a floating-point number, as in `12.339999999999996`.
 /// The result may then be a whole unit.
-pub(super) fn parts_in(whole: &str, decimals: &str, width: usize) -> Option<u64> {
+pub(super) fn minor_units_in(whole: &str, decimals: &str, width: usize) -> Option<u64> {
     let decimals = decimals.trim_end_matches('0');
     let (kept, surplus) = decimals.split_at(decimals.len().min(width));
-    let parts: u64 = format!("0{kept:0<width$}").parse().ok()?;
+    let minor_units: u64 = format!("0{kept:0<width$}").parse().ok()?;
     let may_be_float = whole.len() + decimals.len() >= FLOAT_DIGITS_MIN;
     match surplus.get(..4) {
-        Some("0000") if may_be_float => Some(parts),
-        Some("9999") if may_be_float => Some(parts + 1),
-        _ => surplus.is_empty().then_some(parts),
+        Some("0000") if may_be_float => Some(minor_units),
+        Some("9999") if may_be_float => Some(minor_units + 1),
+        _ => surplus.is_empty().then_some(minor_units),
     }
 }

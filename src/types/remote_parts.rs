@@ -45,7 +45,7 @@ impl AccountId {
         if site == self.home() && !self.is_remote_part() {
             return Ok(self);
         }
-        let remote_part = Self::of_parts(&[self.name(), SEPARATOR, self.home().as_str()], site);
+        let remote_part = Self::of_texts(&[self.name(), SEPARATOR, self.home().as_str()], site);
         let is_read_back = |remote_part: &Self| !self.is_remote_part() && remote_part.whole_in_name() == Some(self);
         remote_part.filter(is_read_back).ok_or(NoPart { account: self, site })
     }

@@ -122,14 +122,14 @@ impl Unit {
     }
 
     /// Returns the number of smallest parts in one unit.
-    fn parts(self) -> u64 {
+    fn scale(self) -> u64 {
         10_u64.pow(self.decimals.into())
     }
 
     /// Formats a number of smallest parts with the decimals of the unit.
-    fn decimal(self, parts: u128) -> String {
-        let whole = parts / u128::from(self.parts());
-        let rest = parts % u128::from(self.parts());
+    fn decimal(self, minor_units: u128) -> String {
+        let whole = minor_units / u128::from(self.scale());
+        let rest = minor_units % u128::from(self.scale());
         match usize::from(self.decimals) {
             0 => whole.to_string(),
             width => {

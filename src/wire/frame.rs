@@ -80,15 +80,15 @@ pub async fn read_frame(from: &mut (impl AsyncRead + Unpin), limits: &FrameLimit
 
 /// Reads the bytes of the next frame from a trusted sender, however slow the connection is.
 ///
-/// The time limit [`FrameLimits::finish`] applies to each part of the frame, and not to all of it. `on_part` is called
-/// for each part except the last.
+/// The time limit [`FrameLimits::finish`] applies to each chunk of the frame, and not to all of it. `on_chunk` is called
+/// for each chunk except the last.
 ///
 /// # Errors
 /// As [`read_frame`].
-pub(crate) async fn read_frame_in_parts(
+pub(crate) async fn read_frame_in_chunks(
     from: &mut (impl AsyncRead + Unpin),
     limits: &FrameLimits,
-    mut on_part: impl FnMut(),
+    mut on_chunk: impl FnMut(),
 ) -> Result<Vec<u8>, FrameError> {
     let bytes = read_length(from, limits).await?;
     let mut frame = Vec::with_capacity(bytes.min(READ_BUFFER_INITIAL_BYTES));
@@ -101,7 +101,7 @@ pub(crate) async fn read_frame_in_parts(
             return Err(FrameError::Io(io::ErrorKind::UnexpectedEof.into()));
         }
         if frame.len() < bytes {
-            on_part();
+            on_chunk();
         }
     }
     Ok(frame)
@@ -211,11 +211,11 @@ mod tests {
             }
             from
         });
-        let mut parts = 0;
-        let read = read_frame_in_parts(&mut to, &limits, || parts += 1).await.unwrap();
+        let mut chunks = 0;
+        let read = read_frame_in_chunks(&mut to, &limits, || chunks += 1).await.unwrap();
         assert_eq!(codec::decode::<Vec<u32>>(&read).unwrap(), value);
-        assert!(parts >= 40, "{parts}");
-        let silent = read_frame_in_parts(&mut to, &limits, || ()).await.unwrap_err();
+        assert!(chunks >= 40, "{chunks}");
+        let silent = read_frame_in_chunks(&mut to, &limits, || ()).await.unwrap_err();
         assert_matches!(silent, FrameError::Slow(_), "{silent}");
         drop(sender.await);
     }

@@ -49,7 +49,7 @@ enum More {
     /// Id under which the payment was made.
     PaidBefore(TransferId),
     /// The amount of a payment up to a price, which is less than the price.
-    InPart {
+    Partial {
         paid: Amount,
         /// Id of the earlier payment with the same reference.
         #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -134,13 +134,13 @@ impl TransferOutcome {
             (OutcomeKind::PaidBefore, Some(More::PaidBefore(id))) => Some(*id),
             _ => return,
         };
-        self.more = Some(More::InPart { paid, id }.into());
+        self.more = Some(More::Partial { paid, id }.into());
     }
 
     /// Returns the amount of an approved payment up to a price, if that is less than the price.
     pub fn paid(&self) -> Option<Amount> {
         match self.more.as_deref()? {
-            More::InPart { paid, .. } => Some(*paid),
+            More::Partial { paid, .. } => Some(*paid),
             More::Split { sum, .. } => *sum,
             More::Refused(_) | More::PaidBefore(_) => None,
         }
@@ -156,7 +156,7 @@ impl TransferOutcome {
             None => (None, None, None),
             Some(More::Refused(grounds)) => (None, None, Some(grounds)),
             Some(More::PaidBefore(id)) => (None, Some(id), None),
-            Some(More::InPart { paid, id }) => (Some(paid), id, None),
+            Some(More::Partial { paid, id }) => (Some(paid), id, None),
             Some(More::Split { sum, id, grounds, .. }) => (sum, id, grounds),
         };
         self.more = Some(More::Split { split: split.into(), sum, id, grounds }.into());
@@ -210,7 +210,7 @@ impl TransferOutcome {
         match self.more.as_deref()? {
             More::Refused(_) => None,
             More::PaidBefore(id) => Some(*id),
-            More::InPart { id, .. } | More::Split { id, .. } => *id,
+            More::Partial { id, .. } | More::Split { id, .. } => *id,
         }
     }
 
@@ -223,7 +223,7 @@ impl TransferOutcome {
             }
             OutcomeKind::Refused => match *more? {
                 More::Refused(grounds) | More::Split { grounds: Some(grounds), .. } => Answer::Refused(grounds),
-                More::PaidBefore(_) | More::InPart { .. } | More::Split { .. } => return None,
+                More::PaidBefore(_) | More::Partial { .. } | More::Split { .. } => return None,
             },
             OutcomeKind::Conflict => Answer::Conflict,
             OutcomeKind::Expired => Answer::Expired,

@@ -5,7 +5,7 @@ use std::ops::{AddAssign, Range};
 use serde::{Deserialize, Serialize};
 
 use super::gaps::Gaps;
-use crate::ledger::split::refund_part_id;
+use crate::ledger::split::refund_entry_id;
 use crate::types::{AccountId, Height, NodeId, UnitWord};
 use crate::types::{Amount, TransferId};
 
@@ -189,7 +189,7 @@ impl<Seller: Copy + Eq> PaymentCounter<Seller> {
     pub(crate) fn count(&mut self, id: TransferId, seller: Seller, amount: Amount, is_refund: bool) -> CountedEntry {
         let is_same_payment = |latest: &BegunPayment<Seller>| {
             // The further entries of a refund have ids that are derived from the first.
-            let continues_refund = || is_refund && id == refund_part_id(latest.id, latest.entries);
+            let continues_refund = || is_refund && id == refund_entry_id(latest.id, latest.entries);
             latest.seller == seller && (id == latest.id || continues_refund())
         };
         let begun = self.latest.filter(is_same_payment);

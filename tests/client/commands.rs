@@ -450,7 +450,7 @@ async fn lines_whose_home_is_not_reached_were_not_sent() {
 fn trace(call: &Call, verdict: Option<Verdict>) -> Act {
     let CallBody::Trace { id } = call.ask else { panic!("a trace is expected, not {call:?}") };
     let (from, to, amount) = ("A".parse().unwrap(), "B".parse().unwrap(), Amount::new(5));
-    let traces = verdict.map(|verdict| Found::of_parts(id, from, to, amount, verdict));
+    let traces = verdict.map(|verdict| Found::of_triplet(id, from, to, amount, verdict));
     Act::Send(ReplyBody::Traces { height: Height(4), traces: traces.into_iter().collect() })
 }
 
@@ -485,7 +485,7 @@ async fn the_outcome_of_an_opening_is_shown_as_an_opening() {
     let respond = move |call: &Call| {
         let CallBody::Trace { id } = call.ask else { panic!("a trace is expected, not {call:?}") };
         let (account, amount, verdict) = ("A".parse().unwrap(), Amount::ZERO, Verdict::Refused(exists()));
-        let traces = vec![Found::of_parts(id, account, account, amount, verdict)];
+        let traces = vec![Found::of_triplet(id, account, account, amount, verdict)];
         vec![Act::Send(ReplyBody::Traces { height: Height(4), traces })]
     };
     let a = bank.start("A", respond);

@@ -34,7 +34,7 @@ fn entries(id: TransferId, details: &Details) -> Act {
     let parts = parts.map(|(from, amount)| PaymentPart::new(account(from), account("inn@A"), Amount::new(amount)));
     let entry = |(seq, part): (u64, &PaymentPart)| {
         let approval = Approval { origin: node("A"), seq: Seq(seq), height: Some(Height(4)) };
-        let mut found = Found::of_parts(id, part.from, part.to, part.amount, Verdict::Approved(approval));
+        let mut found = Found::of_triplet(id, part.from, part.to, part.amount, Verdict::Approved(approval));
         found.is_hold = details.until_ms.is_some();
         found.parts = parts.to_vec();
         found.refunded = Some(Amount::ZERO);

@@ -64,7 +64,7 @@ async fn a_forgotten_payment_of_a_part_is_unknown_until_a_search_finds_it() {
         searches += 1;
         let (from, to, amount) = ("A".parse().unwrap(), "B".parse().unwrap(), Amount::new(35));
         let approval = Approval { origin: node("A"), seq: Seq(2), height: Some(Height(4)) };
-        let traces = vec![Found::of_parts(id, from, to, amount, Verdict::Approved(approval))];
+        let traces = vec![Found::of_triplet(id, from, to, amount, Verdict::Approved(approval))];
         vec![if searches == 1 {
             failed(FailureCode::BadCall)
         } else {
@@ -92,7 +92,7 @@ async fn a_forgotten_id_is_approved_if_a_block_contains_it_and_expired_otherwise
             CallBody::Trace { id } => {
                 let (from, to, amount) = ("A".parse().unwrap(), "B".parse().unwrap(), Amount::new(5));
                 let approval = Approval { origin: node("A"), seq: Seq(2), height: Some(Height(4)) };
-                let trace = Found::of_parts(*id, from, to, amount, Verdict::Approved(approval));
+                let trace = Found::of_triplet(*id, from, to, amount, Verdict::Approved(approval));
                 let traces = if is_settled { vec![trace] } else { vec![] };
                 vec![Act::Send(ReplyBody::Traces { height: Height(4), traces })]
             }

@@ -206,7 +206,7 @@ async fn a_settled_trace_beats_an_unsettled_one_and_who_was_not_heard_is_named()
             let CallBody::Trace { id } = call.ask else { panic!("a trace is expected, not {call:?}") };
             let approval = Approval { origin: node("A"), seq: Seq(2), height: height.map(Height) };
             let (from, to, amount) = ("A".parse().unwrap(), "B".parse().unwrap(), Amount::new(5));
-            let trace = Found::of_parts(id, from, to, amount, Verdict::Approved(approval));
+            let trace = Found::of_triplet(id, from, to, amount, Verdict::Approved(approval));
             vec![Act::Send(ReplyBody::Traces { height: Height(4), traces: vec![trace] })]
         }
     };
@@ -226,7 +226,7 @@ async fn a_trace_waits_for_no_node_that_cannot_change_it() {
         move |call: &Call| {
             let CallBody::Trace { id } = call.ask else { panic!("a trace is expected, not {call:?}") };
             let (from, to, amount) = ("A".parse().unwrap(), "B".parse().unwrap(), Amount::new(5));
-            let traces = verdict.iter().map(|verdict| Found::of_parts(id, from, to, amount, verdict.clone()));
+            let traces = verdict.iter().map(|verdict| Found::of_triplet(id, from, to, amount, verdict.clone()));
             vec![Act::Send(ReplyBody::Traces { height: Height(4), traces: traces.collect() })]
         }
     };

@@ -71,7 +71,7 @@ async fn corrected(first: &str, refunded: Option<u64>) -> (i32, Value) {
             CallBody::Refer { .. } => ReplyBody::ReferredPage { entries: vec![referred(1_000, refunded)], next: None },
             CallBody::Trace { id } => {
                 let (from, to, amount) = (account("A"), account("B"), Amount::new(1_000));
-                let trace = Found::of_parts(*id, from, to, amount, Verdict::Approved(approval));
+                let trace = Found::of_triplet(*id, from, to, amount, Verdict::Approved(approval));
                 ReplyBody::Traces { height: Height(1), traces: vec![trace] }
             }
             _ => panic!("{call:?}"),

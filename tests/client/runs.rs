@@ -36,7 +36,7 @@ async fn run_until_expired(flags: &[&str], is_in_history: bool) -> (i32, usize) 
         }
         (None, Some(Transfer(id, from, to, amount))) if is_in_history && matches!(call.ask, CallBody::Trace { .. }) => {
             let approval = Approval { origin: node("A"), seq: Seq(1), height: Some(Height(1)) };
-            let traces = vec![Found::of_parts(id, from, to, amount, Verdict::Approved(approval))];
+            let traces = vec![Found::of_triplet(id, from, to, amount, Verdict::Approved(approval))];
             vec![Act::Send(ReplyBody::Traces { height: Height(1), traces })]
         }
         _ => vec![failed(FailureCode::BadCall)],

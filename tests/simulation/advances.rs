@@ -123,7 +123,7 @@ impl Model {
     }
 
     fn read(&mut self, Entry { origin, operation, .. }: Entry, details: &Details) -> Result<(), &'static str> {
-        let (from, to, amount) = operation.parts();
+        let (from, to, amount) = operation.triplet();
         if self.group_left == 0 && !self.advanced.is_empty() {
             return Err("A5: an advance is not in one group with its sale or hold");
         }

@@ -214,7 +214,7 @@ fn limits(tight: bool, entropy: &mut Entropy) -> HomeLimits {
             settle_at_entries: Some(6),
             // Checkpoints are written as often as their size allows.
             checkpoint_entries: 1,
-            checkpoint_part_rows: 3,
+            checkpoint_piece_rows: 3,
         }
     } else {
         let settle_at_entries = if entropy.below(4) == 0 { None } else { Some(12) };
@@ -224,7 +224,7 @@ fn limits(tight: bool, entropy: &mut Entropy) -> HomeLimits {
             settling_max: 50,
             log_entries_max: 300,
             checkpoint_entries: 40,
-            checkpoint_part_rows: 10,
+            checkpoint_piece_rows: 10,
             ..HomeLimits::default()
         }
     }

@@ -31,7 +31,7 @@ impl Content {
     }
 
     pub fn of_entry(operation: &Operation, details: Option<&Details>) -> Self {
-        let (_, to, amount) = operation.parts();
+        let (_, to, amount) = operation.triplet();
         let is_hold = matches!(operation.action, Action::Hold { .. });
         Self { to, amount, is_hold, from_hold: details.and_then(|details| details.from_hold) }
     }

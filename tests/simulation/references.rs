@@ -52,13 +52,13 @@ pub fn past(blocks: &[Arc<Block>], request: &Request, details: &Details) -> Past
     });
     let paid = details.refund_of.and_then(|payment| {
         let to_sender = |entry: &Entry| {
-            let (from, to, _) = entry.operation.parts();
+            let (from, to, _) = entry.operation.triplet();
             entry.operation.id == payment && to == request.from && from.whole() == request.to.whole()
         };
-        let (by, _, amount) = entries(blocks).map(|(entry, ..)| entry).find(to_sender)?.operation.parts();
+        let (by, _, amount) = entries(blocks).map(|(entry, ..)| entry).find(to_sender)?.operation.triplet();
         let refunds = || own().filter(|(_, details, _)| details.refund_of == Some(payment)).map(|(entry, ..)| entry);
-        let refunds = || refunds().filter(|entry| entry.operation.parts().1.whole() == by.whole());
-        let refunded = Amount::new(refunds().map(|entry| entry.operation.parts().2.units()).sum());
+        let refunds = || refunds().filter(|entry| entry.operation.triplet().1.whole() == by.whole());
+        let refunded = Amount::new(refunds().map(|entry| entry.operation.triplet().2.units()).sum());
         let by_this = refunds().any(|entry| entry.operation.id == request.id);
         Some(Paid { by, amount, refunded, by_this, pack_mark: None })
     });
@@ -78,7 +78,7 @@ fn check_chain(world: &World, blocks: &[Arc<Block>]) -> RunStats {
     let (mut used, mut refunded) = (BTreeSet::new(), BTreeMap::<TransferId, u64>::new());
     for (entry, details, _) in entries(blocks) {
         let Some(details) = details else { continue };
-        let (from, _, amount) = entry.operation.parts();
+        let (from, _, amount) = entry.operation.triplet();
         if let Some(reference) = &details.reference
             && !used.insert((from, reference.clone()))
         {
@@ -89,7 +89,7 @@ fn check_chain(world: &World, blocks: &[Arc<Block>]) -> RunStats {
         }
     }
     for (entry, ..) in entries(blocks) {
-        let (id, (.., amount)) = (entry.operation.id, entry.operation.parts());
+        let (id, (.., amount)) = (entry.operation.id, entry.operation.triplet());
         if refunded.get(&id).is_some_and(|refunded| *refunded > amount.units()) {
             world.fail(&format!("more was given back of {id} than {amount}"));
         }
@@ -130,11 +130,12 @@ fn random_payment(
     any: &mut impl FnMut(usize) -> usize,
 ) -> (AccountId, Amount, Details) {
     let account = |node: usize| AccountId::of_node(nodes[node % 3]);
-    let to_sender: Vec<_> = entries(blocks).filter(|(entry, ..)| entry.operation.parts().1 == account(from)).collect();
+    let to_sender: Vec<_> =
+        entries(blocks).filter(|(entry, ..)| entry.operation.triplet().1 == account(from)).collect();
     let refund = any(3) == 0 && !to_sender.is_empty();
     if refund {
         let (entry, ..) = to_sender[any(to_sender.len().min(4))];
-        let (payer, _, amount) = entry.operation.parts();
+        let (payer, _, amount) = entry.operation.triplet();
         let mut details = Details::default();
         details.refund_of = Some(entry.operation.id);
         (payer, Amount::new(1 + any(usize::try_from(amount.units()).unwrap()) as u64), details)

@@ -215,8 +215,8 @@ impl Model {
     /// Creates a checkpoint in parts of at most `rows_max` rows. Entries after `seq` are left to the blocks.
     pub fn checkpoint(&self, seq: Seq, rows_max: usize) -> Record {
         let State { bank, memory, settled_at, .. } = self.state();
-        let parts = Checkpoint::parts(&bank, &memory, &settled_at, settled_at.last_up_to(seq), rows_max);
-        Record::Checkpoint { parts, complete: true }
+        let pieces = Checkpoint::pieces(&bank, &memory, &settled_at, settled_at.last_up_to(seq), rows_max);
+        Record::Checkpoint { pieces, complete: true }
     }
 
     /// Returns the state that a restart must recover.

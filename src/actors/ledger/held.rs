@@ -30,7 +30,7 @@ pub(super) enum HeldAction {
         first_entry: Option<Seq>,
     },
     /// Marks the end of a write that has taken over a piece of a checkpoint.
-    CheckpointPartWritten,
+    CheckpointPieceWritten,
     /// Lines for people who watch the node.
     Narrate(Vec<String>),
     View(oneshot::Sender<BankView>, Box<BankView>),
@@ -51,7 +51,7 @@ pub(super) struct HeldCounts {
     /// Views and verdicts.
     pub(super) views: usize,
     /// Checkpoint pieces that Persistence has not confirmed.
-    pub(super) checkpoint_parts: usize,
+    pub(super) checkpoint_pieces: usize,
     /// Total size of the answers to readers.
     pub(super) reader_replies: usize,
     /// Times of the decisions that are not written yet, the oldest first.
@@ -76,7 +76,7 @@ impl HeldCounts {
             HeldAction::Home(HomeAction::Reply(_, answers)) => self.answers += answers.len(),
             HeldAction::Home(HomeAction::Applied { .. }) => self.blocks += 1,
             HeldAction::Examined(_) | HeldAction::View(..) => self.views += 1,
-            HeldAction::CheckpointPartWritten => self.checkpoint_parts += 1,
+            HeldAction::CheckpointPieceWritten => self.checkpoint_pieces += 1,
             HeldAction::ReaderReply { size, .. } => self.reader_replies += size,
             HeldAction::DecisionsWritten { decided_at, first_entry, .. } => {
                 self.unwritten.push_back(*decided_at);
@@ -91,7 +91,7 @@ impl HeldCounts {
             HeldAction::Home(HomeAction::Reply(_, answers)) => self.answers -= answers.len(),
             HeldAction::Home(HomeAction::Applied { .. }) => self.blocks -= 1,
             HeldAction::Examined(_) | HeldAction::View(..) => self.views -= 1,
-            HeldAction::CheckpointPartWritten => self.checkpoint_parts -= 1,
+            HeldAction::CheckpointPieceWritten => self.checkpoint_pieces -= 1,
             HeldAction::ReaderReply { size, .. } => self.reader_replies -= size,
             HeldAction::DecisionsWritten { first_entry, .. } => {
                 self.unwritten.pop_front();

@@ -180,9 +180,9 @@ fn log_request(order: &Order, index: usize) {
         Order::Transfers(requests, _) => debug!(request = ?requests[index], "asked"),
         Order::Legs { legs, .. } => {
             let mut leg = legs[index].clone();
-            for part in leg.questions_mut() {
-                part.details.note = None;
-                part.details.metadata = Metadata::default();
+            for share in leg.questions_mut() {
+                share.details.note = None;
+                share.details.metadata = Metadata::default();
             }
             debug!(request = ?leg, "asked");
         }

@@ -352,7 +352,7 @@ async fn a_checkpoint_keeps_pace_with_the_store_and_has_the_balances_of_its_heig
     let accounts = (0..20).map(|number| (format!("{number}@B").parse().unwrap(), Amount::new(100)));
     let genesis = Genesis::new(["A", "B", "C"].map(node), accounts).unwrap();
     let (recorder, mut node) = (Recorder::new(tokio::time::pause), TestNode::zombie_of(genesis.clone()));
-    (node.config.limits.checkpoint_entries, node.config.limits.checkpoint_part_rows) = (1, 2);
+    (node.config.limits.checkpoint_entries, node.config.limits.checkpoint_piece_rows) = (1, 2);
     let (ledger, mut bank) = (node.ledger(&recorder), Bank::new(&genesis));
     let mut apply = |ids: std::ops::Range<u128>| {
         let block = block(&bank, "B", ids.map(|id| transfer(id, "9@B", "8@B", 1)).collect());
@@ -361,22 +361,22 @@ async fn a_checkpoint_keeps_pace_with_the_store_and_has_the_balances_of_its_heig
         bank.clone()
     };
     let saved = apply(1..41);
-    let (mut parts, mut is_complete) = (Vec::new(), false);
+    let (mut pieces, mut is_complete) = (Vec::new(), false);
     for id in 41..51 {
-        let before = parts.len();
+        let before = pieces.len();
         for sent in recorder.take().await {
             let Sent::Persist(records) = sent else { continue };
             for record in records {
-                if let Record::Checkpoint { parts: more, complete } = record {
-                    parts.extend(more);
+                if let Record::Checkpoint { pieces: more, complete } = record {
+                    pieces.extend(more);
                     is_complete = complete;
                 }
             }
         }
-        assert!(parts.len() - before <= PARTS_HELD_MAX + 1, "{} parts wait", parts.len() - before);
+        assert!(pieces.len() - before <= PIECES_HELD_MAX + 1, "{} pieces wait", pieces.len() - before);
         recorder.confirm_all_writes();
         apply(id..id + 1);
     }
-    assert!(is_complete && parts.len() == 11, "20 balances, and the newest id of B");
-    assert_eq!(Checkpoint::joined(parts).unwrap().bank(&genesis), Ok(saved));
+    assert!(is_complete && pieces.len() == 11, "20 balances, and the newest id of B");
+    assert_eq!(Checkpoint::joined(pieces).unwrap().bank(&genesis), Ok(saved));
 }

@@ -255,8 +255,8 @@ impl Turns {
             let Some(client) = self.clients.get_mut(position) else { break };
             match client.batches.front_mut() {
                 Some(batch) if !batch.range.is_empty() => {
-                    let part = batch.take(if is_small { left_for_small.min(self.small_quota) } else { self.left });
-                    let count = part.range.len();
+                    let portion = batch.take(if is_small { left_for_small.min(self.small_quota) } else { self.left });
+                    let count = portion.range.len();
                     self.left -= count;
                     self.undecided -= count;
                     if is_small {
@@ -264,7 +264,7 @@ impl Turns {
                     } else {
                         self.large_decided += count;
                     }
-                    turn.push(part);
+                    turn.push(portion);
                 }
                 Some(_) => {
                     client.batches.pop_front();

@@ -34,7 +34,7 @@ use crate::wire::access::served::Whose;
 use crate::wire::access::tls::{self, Shown};
 use crate::wire::access::{Access, Party};
 use crate::wire::connect::connect;
-use crate::wire::frame::{READ_BYTES, frame_of, read_frame_in_parts};
+use crate::wire::frame::{READ_BYTES, frame_of, read_frame_in_chunks};
 use crate::wire::socket::{ReadHalf, Socket, WriteHalf};
 use crate::wire::{FrameError, read_frame};
 
@@ -220,7 +220,7 @@ impl Connection {
     }
 
     pub(super) async fn read<T: DeserializeOwned>(&mut self) -> Result<T, Ended> {
-        let frame = read_frame_in_parts(&mut self.from, &self.timing.message_limits(), &mut || ()).await?;
+        let frame = read_frame_in_chunks(&mut self.from, &self.timing.message_limits(), &mut || ()).await?;
         Ok(codec::decode(&frame).map_err(FrameError::Malformed)?)
     }
 

@@ -22,8 +22,8 @@ use crate::types::{Hash, NodeId, codec};
 use crate::wire::FrameError;
 use crate::wire::access::Access;
 
-/// Size of the parts of a genesis, which may have millions of accounts.
-const PART_BYTES: usize = 1 << 20;
+/// Size of the chunks of a genesis, which may have millions of accounts.
+const CHUNK_BYTES: usize = 1 << 20;
 
 /// Size of the largest genesis that is fetched.
 const GENESIS_BYTES_MAX: usize = 1 << 30;
@@ -107,8 +107,8 @@ pub(super) async fn send_genesis(
             .refuse(format!("this node does not belong to the bank {}; check --bank", cluster.short()))
             .await);
     };
-    for part in genesis.chunks(PART_BYTES) {
-        connection.send(&GenesisFrame::GenesisPart { bytes: ByteBuf::from(part) }).await?;
+    for chunk in genesis.chunks(CHUNK_BYTES) {
+        connection.send(&GenesisFrame::GenesisPart { bytes: ByteBuf::from(chunk) }).await?;
     }
     connection.send(&GenesisFrame::GenesisEnd(end)).await
 }

@@ -150,11 +150,11 @@ fn promise(round: u64) -> Record {
     Record::Promise(ballot(round, "B"))
 }
 
-/// Returns a checkpoint with this number of parts. Each write takes one of them.
-fn checkpoint(parts: usize) -> Record {
+/// Returns a checkpoint with this number of pieces. Each write takes one of them.
+fn checkpoint(pieces: usize) -> Record {
     let (bank, memory, settled_at) = (bank(&[]), Memory::new(100), SettledAt::default());
-    let part = Checkpoint::parts(&bank, &memory, &settled_at, settled_at.last_up_to(Seq(0)), 100).remove(0);
-    Record::Checkpoint { parts: vec![part; parts], complete: true }
+    let piece = Checkpoint::pieces(&bank, &memory, &settled_at, settled_at.last_up_to(Seq(0)), 100).remove(0);
+    Record::Checkpoint { pieces: vec![piece; pieces], complete: true }
 }
 
 fn peer() -> Record {

@@ -181,9 +181,9 @@ impl Frames {
             let home = self.has_short_names.then(|| memchr::memrchr(b'@', text)).flatten();
             &text[..home.unwrap_or(text.len())]
         });
-        let mut append = |parts: &[&[u8]]| {
-            for part in parts {
-                out.extend_from_slice(part);
+        let mut append = |chunks: &[&[u8]]| {
+            for chunk in chunks {
+                out.extend_from_slice(chunk);
             }
         };
         append(&[br#"{"from":""#, from, br#"","to":""#, to]);

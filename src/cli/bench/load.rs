@@ -235,7 +235,7 @@ impl CallerSocket {
             while let Some(Reply { tag, told, .. }) = replies.next()? {
                 let tag = usize::try_from(tag).unwrap_or(usize::MAX);
                 match self.take(tag, told)? {
-                    CallProgress::Part => {}
+                    CallProgress::Partial => {}
                     CallProgress::All => {
                         if !self.begin_call(tag, &mut out) {
                             open -= 1;
@@ -301,7 +301,7 @@ impl CallerSocket {
         }
 
         if pending.open > 0 {
-            return Ok(CallProgress::Part);
+            return Ok(CallProgress::Partial);
         }
 
         // The whole call is sent again. Its transfers keep their ids, so none of them is made twice.
@@ -311,7 +311,7 @@ impl CallerSocket {
             self.tally.pushed_back += 1;
             return Ok(match &self.calls[tag] {
                 Some(pending) => CallProgress::Busy(&pending.frame),
-                None => CallProgress::Part,
+                None => CallProgress::Partial,
             });
         }
 
@@ -331,7 +331,7 @@ impl CallerSocket {
 
 /// Progress of a call after an answer.
 enum CallProgress<'a> {
-    Part,
+    Partial,
     All,
     /// All transfers are answered, but some have to be sent again.
     Busy(&'a [u8]),

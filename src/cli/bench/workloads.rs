@@ -47,10 +47,10 @@ impl RunBench {
         }
     }
 
-    /// Returns the number of calls, and of transfers in each, for one of `parts` parts of the wanted transfers. The
+    /// Returns the number of calls, and of transfers in each, for one of `stages` portions of the wanted transfers. The
     /// result can be a few more transfers.
-    fn calls_to_fill(&self, parts: usize) -> (usize, usize) {
-        let wanted = self.transfers.get().div_ceil(parts);
+    fn calls_to_fill(&self, stages: usize) -> (usize, usize) {
+        let wanted = self.transfers.get().div_ceil(stages);
         let calls = wanted.div_ceil(if self.references { DESCRIBED_MAX } else { BULK.0 });
         let batch = wanted.div_ceil(calls);
         if calls * batch > wanted {
@@ -359,8 +359,8 @@ pub(super) async fn catch_up(bench: &RunBench, report: &mut BenchReport) -> Resu
     Ok(())
 }
 
-/// Number of parts in which `growth` makes its transfers.
-const PARTS: usize = 10;
+/// Number of stages in which `growth` makes its transfers.
+const STAGES: usize = 10;
 
 /// Measures whether transfers become more expensive while the history grows.
 #[allow(clippy::cast_precision_loss, reason = "figures for people")]
@@ -369,8 +369,8 @@ pub(super) async fn growth(bench: &RunBench, report: &mut BenchReport) -> Result
     let mut all = Tally::new();
     let mut cpu = Vec::new();
 
-    let calls = bench.calls_to_fill(PARTS);
-    for _ in 0..PARTS {
+    let calls = bench.calls_to_fill(STAGES);
+    for _ in 0..STAGES {
         let before = Usage::of(&bank.processes());
         let tally = fill(bench, &bank, calls).await?;
         let used = Usage::of(&bank.processes()).since(&before).cpu;
@@ -380,14 +380,14 @@ pub(super) async fn growth(bench: &RunBench, report: &mut BenchReport) -> Result
 
     let memory = Usage::of(&bank.processes()).memory_bytes;
     let redis = bank.redis_memory();
-    let part = all.approved / PARTS as u64;
+    let per_stage = all.approved / STAGES as u64;
     let disk = directory_bytes(bank.path());
     let each: Vec<String> = cpu.iter().map(|micros| format!("{micros:.2}")).collect();
     report.add_result(
         &format!(
             "growth    {:<7} µs of CPU for a transfer, in parts of {}: {}; {} MB of memory{}, {} MB of disk ({} bytes each)",
             bench.store.name(),
-            grouped(part),
+            grouped(per_stage),
             each.join(" "),
             memory >> 20,
             redis_memory_text(redis),

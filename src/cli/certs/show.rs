@@ -123,11 +123,13 @@ fn sentence(grants: &Grants) -> String {
     let Grants { read, debit, open, freeze, schedule, most, written_most: written, .. } = grants;
 
     // A limit is a whole number of smallest parts, or amounts that are written with their units.
-    let parts = most.filter(|parts| parts.units() > 0 || written.is_empty()).map(|parts| parts.to_string());
-    let limits: Vec<&str> = parts.as_deref().into_iter().chain(written.iter().map(AsRef::as_ref)).collect();
+    let minor_units = most
+        .filter(|minor_units| minor_units.units() > 0 || written.is_empty())
+        .map(|minor_units| minor_units.to_string());
+    let limits: Vec<&str> = minor_units.as_deref().into_iter().chain(written.iter().map(AsRef::as_ref)).collect();
     let most = if limits.is_empty() { String::new() } else { format!(", at most {} at a time", limits.join(" or ")) };
 
-    let mut parts = Vec::new();
+    let mut phrases = Vec::new();
     let lists = [
         ("read", read, ""),
         ("spend from", debit, most.as_str()),
@@ -137,7 +139,7 @@ fn sentence(grants: &Grants) -> String {
     ];
     for (verb, accounts, more) in lists {
         if !accounts.is_empty() {
-            parts.push(format!("{verb} {}{more}", texts(accounts).join(", ")));
+            phrases.push(format!("{verb} {}{more}", texts(accounts).join(", ")));
         }
     }
 
@@ -150,7 +152,7 @@ fn sentence(grants: &Grants) -> String {
     ];
     for (is_granted, what) in powers {
         if is_granted {
-            parts.push(what.to_owned());
+            phrases.push(what.to_owned());
         }
     }
 
@@ -158,10 +160,10 @@ fn sentence(grants: &Grants) -> String {
         [] => String::new(),
         except => format!("; nothing of this for {}", texts(except).join(", ")),
     };
-    if parts.is_empty() {
+    if phrases.is_empty() {
         "see the status of the nodes, and nothing else".to_owned()
     } else {
-        parts.join("; ") + &except
+        phrases.join("; ") + &except
     }
 }
 

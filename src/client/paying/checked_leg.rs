@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::leg::LegKind;
 use crate::client::short::Planned;
 use crate::ledger::card_sale::SaleKind;
-use crate::ledger::payment_parts::{LeastPaid, pays};
+use crate::ledger::payment_entries::{LeastPaid, pays};
 use crate::ledger::same_request::{LegTerms, RequestTerms};
 use crate::ledger::{Action, Details, Manner, PaymentPart, Price};
 use crate::types::{AccountId, Amount, TransferId};

@@ -26,7 +26,7 @@ use super::transfers::AccountRequest;
 use crate::client::error::{NodeError, Unknown, Why};
 use crate::client::{Client, ClientError, Findings, Outcome, Payer, Receipt, Refusal};
 use crate::ledger::same_request::{RequestTerms, approving_entries};
-use crate::ledger::split::refund_part_id;
+use crate::ledger::split::refund_entry_id;
 use crate::ledger::{Action, Found, Grounds, PaymentPart, Verdict};
 use crate::types::{AccountId, Amount, NodeId, TransferId, sum};
 use crate::wire::client::{CallBody, ReplyBody};
@@ -81,8 +81,8 @@ impl Client {
             let mut absences = Vec::new();
             for (leg, result) in legs.iter().zip(&mut *results) {
                 let Ok(receipt) = result else { continue };
-                if receipt.lacks_parts_of(leg) {
-                    *result = self.complete_parts(leg, receipt.clone(), delivery).await;
+                if receipt.lacks_entries_of(leg) {
+                    *result = self.complete_entries(leg, receipt.clone(), delivery).await;
                 } else if has_expired(receipt) && delivery.resolver == IdResolver::Client {
                     let ids_from_ms = self.ids_from_ms(leg.from.home()).await;
                     // Each search may read the whole chain, so a batch begins none after its time is over.
@@ -131,7 +131,7 @@ impl Client {
     }
 
     /// Looks up the parts of an approved leg with a list.
-    async fn complete_parts(&self, leg: &CheckedLeg, receipt: Receipt, delivery: Delivery) -> LegResult {
+    async fn complete_entries(&self, leg: &CheckedLeg, receipt: Receipt, delivery: Delivery) -> LegResult {
         let leg = receipt.payer.map_or_else(|| leg.clone(), |part| leg.at_site_of(part));
         let found = self.find_entries(&leg, receipt.id.unwrap_or(leg.id), delivery).await?;
         if !found.is_approved() {
@@ -168,7 +168,7 @@ impl Client {
             // The entries of a refund have one payer, and an id each.
             let ids = if leg.is_refund() { leg.transfers().count() } else { 1 };
             for index in 0..ids {
-                let search = self.search_forgotten(refund_part_id(id, index), Payer::Part(from), within).await;
+                let search = self.search_forgotten(refund_entry_id(id, index), Payer::Part(from), within).await;
                 let found = search.as_ref().map_or_default(|findings| approved_entries(leg, findings));
                 if found.is_empty() {
                     match self.absence(&search, from) {

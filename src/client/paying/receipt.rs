@@ -366,7 +366,7 @@ impl Receipt {
 
     /// Returns true if this is the approval of a leg with a list, and lacks entries. A site knows only the first one of
     /// an earlier refund that it has from its index.
-    pub(super) fn lacks_parts_of(&self, leg: &CheckedLeg) -> bool {
+    pub(super) fn lacks_entries_of(&self, leg: &CheckedLeg) -> bool {
         let is_short = || sum(self.parts.iter().map(|part| part.amount)) < leg.amount;
         let is_incomplete = || self.parts.is_empty() || leg.is_refund() && self.was_paid_before() && is_short();
         !leg.others.is_empty() && self.is_approved() && is_incomplete()

@@ -138,7 +138,7 @@ impl Client {
 
         self.describe_passed_ends(legs, &mut results).await;
         let needs_chain = |(leg, result): (&CheckedLeg, &LegResult)| {
-            result.as_ref().is_ok_and(|receipt| has_expired(receipt) || receipt.lacks_parts_of(leg))
+            result.as_ref().is_ok_and(|receipt| has_expired(receipt) || receipt.lacks_entries_of(leg))
         };
         if legs.iter().zip(&results).any(needs_chain) {
             self.resolve_legs(legs, &mut results, delivery).await;

@@ -7,7 +7,7 @@ use super::{Till, search_time};
 use crate::client::paying::holds::holders;
 use crate::client::paying::leg::reference_kind;
 use crate::client::{Client, Delivery, Findings, OneLeg, OrderError, Payer, Referred};
-use crate::ledger::payment_parts::position_in;
+use crate::ledger::payment_entries::position_in;
 use crate::ledger::{Found, ReferenceKind, Verdict};
 use crate::types::{AccountId, AccountList, Amount, NodeId, TransferId};
 

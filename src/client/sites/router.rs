@@ -345,7 +345,7 @@ impl<S: Sites> Router<'_, S> {
 
         // Prefer the payer's home: `false` sorts first.
         let site = self.survey.able_sites().min_by_key(|site| *site != payer.home())?;
-        let (_, payee, _) = request.action.parts();
+        let (_, payee, _) = request.action.triplet();
         for account in [payer, payee] {
             if let Some(holds) = self.sites.list_holds(site, account, until).await {
                 return holds.iter().find(|open| open.id == hold && open.from.whole() == payer).map(|open| open.from);

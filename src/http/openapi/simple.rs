@@ -193,7 +193,7 @@ fn visit(schema: &mut Value, change: &mut impl FnMut(&mut Value)) {
     change(schema);
     for (keyword, inner) in schema.as_object_mut().into_iter().flatten() {
         match keyword.as_str() {
-            "properties" | "allOf" => children(inner).for_each(|part| visit(part, change)),
+            "properties" | "allOf" => children(inner).for_each(|child| visit(child, change)),
             "items" | "additionalProperties" if inner.is_object() => visit(inner, change),
             _ => {}
         }

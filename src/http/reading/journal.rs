@@ -99,7 +99,7 @@ pub(in crate::http) async fn download_journal(
     let writer = JournalWriter::new(params.format, dialect, columns.unwrap_or_default());
     let header = Bytes::from(writer.header(&journal));
     let download = Download { caller, journal, writer, _permit: permit };
-    Ok(response.streaming(iter([Ok(header)]).chain(try_unfold(download, Download::next_part))))
+    Ok(response.streaming(iter([Ok(header)]).chain(try_unfold(download, Download::next_chunk))))
 }
 
 /// A journal whose next part is read when the caller has received the previous one.
@@ -111,7 +111,7 @@ struct Download {
 }
 
 impl Download {
-    async fn next_part(mut self) -> Result<Option<(Bytes, Self)>, Problem> {
+    async fn next_chunk(mut self) -> Result<Option<(Bytes, Self)>, Problem> {
         let client = self.caller.client().await?;
         while let Some(records) = self.journal.next(&client).await? {
             let text = self.writer.records(&records);

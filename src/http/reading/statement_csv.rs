@@ -78,7 +78,7 @@ pub(in crate::http) async fn download_statement(
     let header = lines([csv.header()]);
     let balance = RunningBalance::closing(&statement);
     let download = Download { caller, statement, csv, balance, opening: from_ms.map(|ms| opening_entry(ms.0)) };
-    Ok(response.streaming(iter([Ok(header)]).chain(try_unfold(download, Download::next_part))))
+    Ok(response.streaming(iter([Ok(header)]).chain(try_unfold(download, Download::next_chunk))))
 }
 
 /// A statement whose next part is read when the caller has received the previous one. A slow caller occupies no client
@@ -94,7 +94,7 @@ struct Download {
 }
 
 impl Download {
-    async fn next_part(mut self) -> Result<Option<(Bytes, Self)>, Problem> {
+    async fn next_chunk(mut self) -> Result<Option<(Bytes, Self)>, Problem> {
         let client = self.caller.client().await?;
         self.statement.continue_with(&client);
 

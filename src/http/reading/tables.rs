@@ -103,7 +103,7 @@ pub(in crate::http) async fn download_accounts(
             let FromNode { node, told: page } = caller.client().await?.list_accounts(&query, within).await?;
             let rows = lines(page.accounts.iter().map(|listed| dialect.account_row(listed, expiry.as_ref())));
             let next = page.next.map(|after| AccountsQuery { after: Some(after), seen: page.height, ..query });
-            Ok(TablePart { node, gaps: page.gaps, rows, next })
+            Ok(TableChunk { node, gaps: page.gaps, rows, next })
         }
     };
     download("accounts", header, query, fetch).await
@@ -147,14 +147,14 @@ pub(in crate::http) async fn download_payments(
 
             let rows = lines(page.payments.iter().map(|payment| dialect.payment_row(payment, &zone, &columns)));
             let next = page.next.map(|before| PaymentsQuery { before: Some(before), ..query });
-            Ok(TablePart { node, gaps: page.gaps, rows, next })
+            Ok(TableChunk { node, gaps: page.gaps, rows, next })
         }
     };
     download("payments", header, PaymentsQuery { count: LIST_PAGE_MAX as u64, ..all }, fetch).await
 }
 
 /// The rows of one page, and the query for the next.
-struct TablePart<Query> {
+struct TableChunk<Query> {
     node: NodeId,
     gaps: Option<Gaps>,
     rows: Bytes,
@@ -163,18 +163,18 @@ struct TablePart<Query> {
 
 /// Returns a response that fetches each further page when the caller has received the previous one. A slow caller
 /// occupies no client of the pool in between.
-async fn download<Query: 'static, F: Future<Output = Result<TablePart<Query>, Problem>> + 'static>(
+async fn download<Query: 'static, F: Future<Output = Result<TableChunk<Query>, Problem>> + 'static>(
     name: &str,
     header: String,
     query: Query,
     fetch: impl Fn(Query) -> F + 'static,
 ) -> Result<HttpResponse, Problem> {
-    let TablePart { node, gaps, rows, next } = fetch(query).await?;
+    let TableChunk { node, gaps, rows, next } = fetch(query).await?;
     let rest = try_unfold(next, move |next| {
-        let part = next.map(&fetch);
+        let chunk = next.map(&fetch);
         async move {
-            let Some(part) = part else { return Ok::<_, Problem>(None) };
-            part.await.map(|part| Some((part.rows, part.next)))
+            let Some(chunk) = chunk else { return Ok::<_, Problem>(None) };
+            chunk.await.map(|chunk| Some((chunk.rows, chunk.next)))
         }
     });
     Ok(attachment(name, node, gaps.as_ref()).streaming(iter([Ok(lines([header])), Ok(rows)]).chain(rest)))

@@ -147,7 +147,7 @@ impl<'a> SumScan<'a> {
         let divisor = run.iter().map(|row| row.amount).reduce(greatest_common_divisor)?;
         let largest = run.iter().map(|row| row.amount).max()?;
         let rows_as_large: usize = self.rows_by_magnitude[row.amount.ilog2() as usize..].iter().sum();
-        let times = |part: u128| row.amount as f64 / part as f64;
+        let times = |base: u128| row.amount as f64 / base as f64;
         if times(divisor) * times(largest) < CERTAIN_SCORE * rows_as_large as f64 {
             return None;
         }

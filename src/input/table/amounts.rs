@@ -165,9 +165,9 @@ impl Amounts {
 }
 
 fn read_cents(unit: Unit, text: &str) -> Result<Amount, SumError> {
-    let parts_per_cent = 10_u64.pow(unit.decimals().saturating_sub(2).into());
-    let parts = text.parse::<Amount>()?.units().checked_mul(parts_per_cent);
-    Ok(Amount::new(parts.ok_or_else(|| AmountError::TooLarge(text.to_owned()))?))
+    let minor_units_per_cent = 10_u64.pow(unit.decimals().saturating_sub(2).into());
+    let minor_units = text.parse::<Amount>()?.units().checked_mul(minor_units_per_cent);
+    Ok(Amount::new(minor_units.ok_or_else(|| AmountError::TooLarge(text.to_owned()))?))
 }
 
 #[derive(Debug)]

@@ -102,37 +102,37 @@ fn number(text: &str) -> Option<Form> {
     let is_separator = |c: char| matches!(c, '.' | ',' | '\'' | '’') || c.is_whitespace();
     let separators: Vec<char> = text.chars().filter(|c| !c.is_ascii_digit()).collect();
     // The runs of digits: 5.711,00 has 5, 711 and 00.
-    let parts: Vec<&str> = text.split(is_separator).collect();
-    let is_number = parts.iter().all(|part| !part.is_empty() && part.bytes().all(|byte| byte.is_ascii_digit()));
-    let first = *parts.first()?;
-    let last = *parts.last()?;
+    let groups: Vec<&str> = text.split(is_separator).collect();
+    let is_number = groups.iter().all(|group| !group.is_empty() && group.bytes().all(|byte| byte.is_ascii_digit()));
+    let first = *groups.first()?;
+    let last = *groups.last()?;
     // Spreadsheets do not begin numbers with a zero.
-    if !is_number || parts.len() < 2 || first.starts_with('0') {
+    if !is_number || groups.len() < 2 || first.starts_with('0') {
         return None;
     }
 
     let has_zero_fraction = last.bytes().all(|byte| byte == b'0') && matches!(separators.last(), Some('.' | ','));
-    let are_thousands = |parts: &[&str]| first.len() <= 3 && parts.iter().skip(1).all(|part| part.len() == 3);
+    let are_thousands = |groups: &[&str]| first.len() <= 3 && groups.iter().skip(1).all(|group| group.len() == 3);
     let are_same = |separators: &[char]| separators.iter().all(|c| *c == separators[0]);
-    let whole_parts = &parts[..parts.len() - 1];
+    let whole_groups = &groups[..groups.len() - 1];
     let (decimal_separator, thousands_separators) = separators.split_last()?;
     let is_grouped_before_fraction = || {
-        are_thousands(whole_parts)
+        are_thousands(whole_groups)
             && are_same(thousands_separators)
             && !thousands_separators.contains(decimal_separator)
     };
     // The number ends in `.0` or `,00`, after plain digits or after thousands with another separator.
-    let is_whole_with_decimals = has_zero_fraction && (whole_parts.len() == 1 || is_grouped_before_fraction());
+    let is_whole_with_decimals = has_zero_fraction && (whole_groups.len() == 1 || is_grouped_before_fraction());
 
-    Some(if are_thousands(&parts) && are_same(&separators) {
-        let change = SpreadsheetChange { what: "put something between the digits of", before: Some(parts.concat()) };
+    Some(if are_thousands(&groups) && are_same(&separators) {
+        let change = SpreadsheetChange { what: "put something between the digits of", before: Some(groups.concat()) };
         // People type such values too: versions have points, and a comma may separate two numbers.
         let is_typed = matches!(separators[0], '.' | ' ') || (separators[..] == [','] && first.len() == 3);
         if is_typed { Form::Grouped(change) } else { Form::Changed(change) }
     } else if is_whole_with_decimals {
-        let change = SpreadsheetChange { what: "made a decimal number of", before: Some(whole_parts.concat()) };
+        let change = SpreadsheetChange { what: "made a decimal number of", before: Some(whole_groups.concat()) };
         // 7.0 may be a version, but 5711.0 hardly is.
-        if whole_parts.concat().len() == 1 { Form::Decimal(change) } else { Form::Changed(change) }
+        if whole_groups.concat().len() == 1 { Form::Decimal(change) } else { Form::Changed(change) }
     } else {
         Form::Other
     })
@@ -165,16 +165,16 @@ fn day(text: &str) -> Option<Form> {
     // A date with the name of its month.
     let plain = deunicode(text);
     let is_separator = |c: char| matches!(c, '-' | '/' | '.' | ' ');
-    let parts: Vec<&str> = plain.split(is_separator).filter(|part| !part.is_empty()).collect();
+    let groups: Vec<&str> = plain.split(is_separator).filter(|group| !group.is_empty()).collect();
     // In small letters, a month with a blank is a word.
-    let is_month = |part: &str| {
-        let is_word = part.starts_with(|c: char| c.is_ascii_lowercase()) && plain.contains(' ');
-        !is_word && MONTHS.split(' ').any(|month| month == part)
+    let is_month = |group: &str| {
+        let is_word = group.starts_with(|c: char| c.is_ascii_lowercase()) && plain.contains(' ');
+        !is_word && MONTHS.split(' ').any(|month| month == group)
     };
-    let is_day = |part: &str| part.parse().is_ok_and(|day: u8| (1..=31).contains(&day)) && part.len() <= 2;
-    let is_year = |part: &str| matches!(part.len(), 2 | 4) && part.bytes().all(|byte| byte.is_ascii_digit());
+    let is_day = |group: &str| group.parse().is_ok_and(|day: u8| (1..=31).contains(&day)) && group.len() <= 2;
+    let is_year = |group: &str| matches!(group.len(), 2 | 4) && group.bytes().all(|byte| byte.is_ascii_digit());
 
-    let is_changed = match parts[..] {
+    let is_changed = match groups[..] {
         [first, second] => is_day(first) && is_month(second) || second.len() == 2 && is_year(second) && is_month(first),
         [day, month, year] => is_day(day) && is_month(month) && is_year(year),
         _ => false,
@@ -185,6 +185,6 @@ fn day(text: &str) -> Option<Form> {
 /// Returns the three numbers of a day.
 fn numbers(text: &str) -> Option<[u16; 3]> {
     let sign = text.chars().find(|c| !c.is_ascii_digit()).filter(|c| matches!(c, '.' | '/' | '-'))?;
-    let parts: Vec<u16> = text.split(sign).map(|part| part.parse::<u16>().ok()).collect::<Option<_>>()?;
-    parts.try_into().ok()
+    let groups: Vec<u16> = text.split(sign).map(|group| group.parse::<u16>().ok()).collect::<Option<_>>()?;
+    groups.try_into().ok()
 }

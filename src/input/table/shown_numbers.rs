@@ -61,21 +61,25 @@ impl ShownNumber {
     /// # Errors
     /// The format contradicts the unit of the account, or a title or flag which says that the column is `in_cents`.
     pub(super) fn counts_units(&self, unit: Unit, in_cents: bool, is_confirmed: bool) -> Result<bool, String> {
-        let counts_parts = in_cents || unit.is_none();
+        let counts_minor_units = in_cents || unit.is_none();
         let fits = |label: &str| match in_cents {
             true => is_cents(label),
             false => is_name_of(unit, label) || label == LOCAL_CURRENCY && !unit.is_none(),
         };
         let others: Vec<_> = self.labels.iter().filter(|label| !fits(label)).collect();
-        let contradicts = self.has_decimals && counts_parts || others.iter().any(|label| is_known_label(unit, label));
+        let contradicts =
+            self.has_decimals && counts_minor_units || others.iter().any(|label| is_known_label(unit, label));
         if !contradicts && (is_confirmed || others.is_empty()) {
-            return Ok(!counts_parts && (self.has_decimals || !self.labels.is_empty()));
+            return Ok(!counts_minor_units && (self.has_decimals || !self.labels.is_empty()));
         }
 
         let advice = match contradicts {
             true => "correct its amount or its format".to_owned(),
             false => {
-                format!("if that is the same, pass --amounts-in {}", if counts_parts { "cents" } else { unit.name() })
+                format!(
+                    "if that is the same, pass --amounts-in {}",
+                    if counts_minor_units { "cents" } else { unit.name() }
+                )
             }
         };
         let reason = match (in_cents, unit.is_none()) {

@@ -302,7 +302,7 @@ impl Bank {
     /// from a client (S4, S6).
     #[doc(hidden)]
     pub fn is_within_an_account(&self, action: &Action) -> bool {
-        let (from, to, _) = action.parts();
+        let (from, to, _) = action.triplet();
         [from, to].into_iter().any(|account| self.whole_of_remote_part(account).is_some())
             && self.whole_of(from) == self.whole_of(to)
     }

@@ -90,16 +90,16 @@ impl Action {
     /// [`Bank::is_within_an_account`](crate::ledger::Bank::is_within_an_account) also knows which accounts are remote parts.
     #[doc(hidden)]
     pub fn is_within_an_account(&self) -> bool {
-        let (from, to, _) = self.parts();
+        let (from, to, _) = self.triplet();
         (from.is_remote_part() || to.is_remote_part()) && from.whole() == to.whole()
     }
 
-    /// Reads an action from its [`Action::parts`], as records, histories and messages have them.
+    /// Reads an action from its [`Action::triplet`], as records, histories and messages have them.
     ///
     /// This is exact for approved operations, except that the beginning of a hold has the parts of a transfer, and a
     /// transfer of 0 those of a release. Refused requests may have any parts.
     #[doc(hidden)]
-    pub fn of_parts(from: AccountId, to: AccountId, amount: Amount) -> Self {
+    pub fn of_triplet(from: AccountId, to: AccountId, amount: Amount) -> Self {
         match (from == to, amount.units()) {
             (true, 0) => Self::Open { account: from },
             (true, 1) => Self::Set { account: from, state: AccountState::Open },
@@ -110,9 +110,9 @@ impl Action {
         }
     }
 
-    /// Like [`Action::of_parts`], for an approved operation that neither begins nor releases a hold.
-    pub(in crate::ledger) fn of_parts_without_hold(from: AccountId, to: AccountId, amount: Amount) -> Self {
-        if from == to { Self::of_parts(from, to, amount) } else { Self::Transfer { from, to, amount } }
+    /// Like [`Action::of_triplet`], for an approved operation that neither begins nor releases a hold.
+    pub(in crate::ledger) fn of_triplet_without_hold(from: AccountId, to: AccountId, amount: Amount) -> Self {
+        if from == to { Self::of_triplet(from, to, amount) } else { Self::Transfer { from, to, amount } }
     }
 
     /// Returns the number of the kind in records and hashes.
@@ -154,7 +154,7 @@ impl Action {
         *self.accounts()[0]
     }
 
-    /// Returns the two accounts of [`Action::parts`], without copying them.
+    /// Returns the two accounts of [`Action::triplet`], without copying them.
     #[inline]
     pub(crate) fn accounts(&self) -> [&AccountId; 2] {
         match self {
@@ -168,12 +168,18 @@ impl Action {
     /// Openings and state changes have their account twice. The amount is 0 for an opening, and the number of the new
     /// state for a change.
     #[doc(hidden)]
-    pub fn parts(&self) -> (AccountId, AccountId, Amount) {
+    pub fn triplet(&self) -> (AccountId, AccountId, Amount) {
         let [from, to] = self.accounts();
         (*from, *to, self.amount())
     }
 
-    /// Returns the amount of [`Action::parts`].
+    #[doc(hidden)]
+    #[deprecated = "use `triplet`"]
+    pub fn parts(&self) -> (AccountId, AccountId, Amount) {
+        self.triplet()
+    }
+
+    /// Returns the amount of [`Action::triplet`].
     #[inline]
     pub(super) fn amount(&self) -> Amount {
         match self {
@@ -210,10 +216,16 @@ impl Operation {
         self.action.account()
     }
 
-    /// Returns the [`Action::parts`].
+    /// Returns the [`Action::triplet`].
     #[doc(hidden)]
+    pub fn triplet(&self) -> (AccountId, AccountId, Amount) {
+        self.action.triplet()
+    }
+
+    #[doc(hidden)]
+    #[deprecated = "use `triplet`"]
     pub fn parts(&self) -> (AccountId, AccountId, Amount) {
-        self.action.parts()
+        self.triplet()
     }
 
     /// Returns true if a home ended a hold after its end time. Such an entry has no id that a client could use.
@@ -276,13 +288,13 @@ const KIND_HOLD: u8 = 2;
 const KIND_SET: u8 = 3;
 
 /// The stored and sent form. It is an array, because field names would double the size of millions of operations. All
-/// kinds have the [`Operation::parts`], and so the same length.
+/// kinds have the [`Operation::triplet`], and so the same length.
 #[derive(Serialize, Deserialize)]
 struct OperationRecord(u8, TransferId, AccountId, AccountId, Amount);
 
 impl From<Operation> for OperationRecord {
     fn from(operation: Operation) -> Self {
-        let (from, to, amount) = operation.parts();
+        let (from, to, amount) = operation.triplet();
         Self(operation.action.kind(), operation.id, from, to, amount)
     }
 }
@@ -291,7 +303,7 @@ impl TryFrom<OperationRecord> for Operation {
     type Error = String;
 
     fn try_from(OperationRecord(kind, id, from, to, amount): OperationRecord) -> Result<Self, String> {
-        match (kind, Action::of_parts(from, to, amount)) {
+        match (kind, Action::of_triplet(from, to, amount)) {
             // The ledger checks the accounts and the amount.
             (KIND_TRANSFER, _) => Ok(Self { id, action: Action::Transfer { from, to, amount } }),
             (KIND_OPEN, action @ Action::Open { .. }) | (KIND_SET, action @ Action::Set { .. }) => {
@@ -396,7 +408,7 @@ impl Details {
         &self,
         action: &Action,
     ) -> impl Iterator<Item = (Cow<'_, str>, Amount)> + use<'_> {
-        self.keys_with(self.entry_uses_reference(action), action.parts().2)
+        self.keys_with(self.entry_uses_reference(action), action.triplet().2)
     }
 }
 

@@ -73,10 +73,10 @@ pub struct CheckpointAt {
     pub first_entry_ms: Option<u64>,
 }
 
-/// A checkpoint, or a part of one. A whole one would be a long write, and clients would wait for it.
+/// A checkpoint, or a piece of one. A whole one would be a long write, and clients would wait for it.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Checkpoint {
-    /// The state that this describes. It is equal in all parts.
+    /// The state that this describes. It is equal in all pieces.
     pub at: CheckpointAt,
     /// The settled balances.
     pub balances: Vec<(AccountId, Amount)>,
@@ -132,10 +132,10 @@ impl CheckpointAt {
 }
 
 impl Checkpoint {
-    /// Returns the whole checkpoint of a home's state, in parts of at most `rows_max` rows of all kinds.
+    /// Returns the whole checkpoint of a home's state, in pieces of at most `rows_max` rows of all kinds.
     ///
     /// The blocks from `tail` on hold the home's last entries. `tail` is a result of [`SettledAt::last_up_to`].
-    pub fn parts(
+    pub fn pieces(
         bank: &Bank,
         memory: &Memory,
         settled_at: &SettledAt,
@@ -144,7 +144,7 @@ impl Checkpoint {
     ) -> Vec<Self> {
         let mut saving = Saving::new(bank, memory, settled_at, tail, rows_max);
         saving.copy_rows(bank, memory, usize::MAX);
-        saving.take_parts()
+        saving.take_pieces()
     }
 
     fn empty(at: CheckpointAt) -> Self {
@@ -167,18 +167,18 @@ impl Checkpoint {
         }
     }
 
-    /// Joins the parts of a checkpoint.
+    /// Joins the pieces of a checkpoint.
     ///
     /// # Errors
-    /// A message, if there is no part, or if one belongs to another checkpoint.
-    pub fn joined(parts: Vec<Self>) -> Result<Self, String> {
-        let mut parts = parts.into_iter();
-        let mut whole = parts.next().ok_or("it has no parts")?;
-        parts.try_for_each(|part| whole.join(part))?;
+    /// A message, if there is no piece, or if one belongs to another checkpoint.
+    pub fn joined(pieces: Vec<Self>) -> Result<Self, String> {
+        let mut pieces = pieces.into_iter();
+        let mut whole = pieces.next().ok_or("it has no parts")?;
+        pieces.try_for_each(|piece| whole.join(piece))?;
         Ok(whole)
     }
 
-    fn join(&mut self, part: Self) -> Result<(), String> {
+    fn join(&mut self, piece: Self) -> Result<(), String> {
         let Self {
             at,
             balances,
@@ -195,7 +195,7 @@ impl Checkpoint {
             packs,
             newest_ids,
             namings,
-        } = part;
+        } = piece;
         if at != self.at {
             return Err(format!("it is a part of the checkpoint at height {}, not {}", at.height, self.at.height));
         }
@@ -260,7 +260,7 @@ impl Checkpoint {
         self.bank_with(self.balances.iter().copied().collect(), genesis)
     }
 
-    /// Like [`Checkpoint::bank`], if the caller has taken the balances out of the parts.
+    /// Like [`Checkpoint::bank`], if the caller has taken the balances out of the pieces.
     pub(crate) fn bank_with(&self, balances: AccountsBuilder<Amount>, genesis: &Genesis) -> Result<Bank, String> {
         let CheckpointAt { height, tip, state, watermarks, level, members, unit, total, further_units, .. } = &self.at;
         if !(LEVEL_FIRST..=LEVEL_NEWEST).contains(level) {

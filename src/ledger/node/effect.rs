@@ -84,12 +84,12 @@ pub enum Record {
     Promise(Ballot),
     /// A vote. The same write raises the promise to its ballot (R3).
     Accepted(Slot),
-    /// Parts of a checkpoint. They are not urgent: the previous checkpoint counts until the last part is written. Parts
-    /// with another height begin a new checkpoint, and so do parts after a complete one.
+    /// Pieces of a checkpoint. They are not urgent: the previous checkpoint counts until the last piece is written. Pieces
+    /// with another height begin a new checkpoint, and so do pieces after a complete one.
     Checkpoint {
-        /// At least one part, in order.
-        parts: Vec<Checkpoint>,
-        /// True if these are the last parts.
+        /// At least one piece, in order.
+        pieces: Vec<Checkpoint>,
+        /// True if these are the last pieces.
         complete: bool,
     },
     /// Refusals to remember (R10).

@@ -227,7 +227,7 @@ impl Home {
 
         // Replay the stored log, so that its entries count for the spendable balances and for retries.
         for operation in log {
-            let (from, to, _) = operation.parts();
+            let (from, to, _) = operation.triplet();
             home.append(&operation, home.local.find_accounts(from, to)).ok_or(home.last_seq().next())?;
         }
 

@@ -615,7 +615,7 @@ impl Memory {
 
 /// Returns the credit account of an operation, or the account that it opens or changes.
 fn credit_account(operation: &Operation) -> AccountId {
-    let (_, to, _) = operation.parts();
+    let (_, to, _) = operation.triplet();
     to
 }
 

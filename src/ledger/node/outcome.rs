@@ -8,7 +8,7 @@ use crate::ledger::entries::details::Details;
 use crate::ledger::entries::entry::{AccountState, Action};
 use crate::ledger::requests::grounds::Grounds;
 use crate::ledger::requests::grounds::codec::{Cause, Reason};
-use crate::ledger::requests::payment_parts::is_same_payee;
+use crate::ledger::requests::payment_entries::is_same_payee;
 use crate::ledger::requests::request::Request;
 use crate::types::{AccountId, Amount, Seq, TransferId};
 
@@ -50,7 +50,7 @@ struct RefusalRecord {
 
 impl From<RefusedRequest> for RefusalRecord {
     fn from(RefusedRequest { id, action, from_hold, grounds }: RefusedRequest) -> Self {
-        let (from, to, amount) = action.parts();
+        let (from, to, amount) = action.triplet();
         let is_hold = matches!(action, Action::Hold { .. });
         Self { id, from, to, amount, reason: Reason::of(&grounds), cause: Cause::of(&grounds), is_hold, from_hold }
     }
@@ -91,7 +91,7 @@ enum ActionKind {
 impl Content {
     /// Returns the content of a request for this action, which ends the hold `from_hold`.
     pub fn new(action: &Action, from_hold: Option<TransferId>) -> Self {
-        let (_, to, amount) = action.parts();
+        let (_, to, amount) = action.triplet();
         let kind = match action {
             Action::Transfer { .. } => ActionKind::Transfer,
             Action::Open { .. } => ActionKind::Open,

@@ -24,7 +24,7 @@ pub struct Float {
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 enum Limit {
     /// An amount in the smallest parts of the unit, such as cents.
-    Parts(Amount),
+    MinorUnits(Amount),
     /// The value depends on the unit of the float, which a later block may name.
     Written(Box<str>),
 }
@@ -50,7 +50,7 @@ pub enum FloatError {
 impl Float {
     /// Creates a float whose limit counts the smallest part of its unit.
     pub fn new(account: AccountId, limit: Amount) -> Self {
-        Self { account, limit: Limit::Parts(limit) }
+        Self { account, limit: Limit::MinorUnits(limit) }
     }
 
     /// Returns the account that makes the advances.
@@ -64,7 +64,7 @@ impl Float {
     /// [`SumError`] if the written limit is no amount in the unit of the float, or could mean two.
     pub fn limit(&self, units: &UnitTable) -> Result<Amount, SumError> {
         match &self.limit {
-            Limit::Parts(parts) => Ok(*parts),
+            Limit::MinorUnits(amount) => Ok(*amount),
             // Settings have a decimal point, whatever the language of the machine.
             Limit::Written(text) => units.of(self.account).read_setting(text, text.contains('.')),
         }
@@ -93,7 +93,7 @@ impl FromStr for Float {
 impl fmt::Display for Float {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.limit {
-            Limit::Parts(parts) => write!(f, "{}={parts}", self.account),
+            Limit::MinorUnits(amount) => write!(f, "{}={amount}", self.account),
             Limit::Written(text) => write!(f, "{}={text}", self.account),
         }
     }

@@ -113,7 +113,7 @@ impl Grounds {
         self.0.refusal == Refusal::Cancelled
     }
 
-    /// Reads the refused action from its [`Action::parts`].
+    /// Reads the refused action from its [`Action::triplet`].
     ///
     /// A payment from an account to itself has the parts of a state change, or of an opening. Its refusal tells them
     /// apart.
@@ -128,7 +128,7 @@ impl Grounds {
         match (is_hold, is_payment) {
             (true, _) => Action::Hold { from, to, amount },
             (false, true) => Action::Transfer { from, to, amount },
-            (false, false) => Action::of_parts(from, to, amount),
+            (false, false) => Action::of_triplet(from, to, amount),
         }
     }
 }

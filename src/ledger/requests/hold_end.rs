@@ -45,7 +45,7 @@ pub struct SharedHold {
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct UnlistedPayer {
     /// The leg's request out of this payer.
-    pub(crate) part: Described,
+    pub(crate) share: Described,
     pub(crate) held: Amount,
     /// True if another leg of the same call lists this payer, who then only counts in the comparison of a retry.
     pub(crate) has_own_leg: bool,
@@ -91,13 +91,13 @@ pub(crate) fn payers_around(
     let group: Vec<_> = extras.group_of(seq).map_or_else(|| vec![seq], Iterator::collect);
 
     let payer_of = |operation: Operation| {
-        let (account, to, held) = operation.parts();
-        let is_part = match operation.action {
+        let (account, to, held) = operation.triplet();
+        let is_share = match operation.action {
             Action::Hold { .. } => held > Amount::ZERO,
             Action::Transfer { .. } => held == Amount::ZERO,
             Action::Open { .. } | Action::Set { .. } => false,
         };
-        (is_part && operation.id == own.id && to == own.parts().1).then_some(HoldPayer { account, held })
+        (is_share && operation.id == own.id && to == own.triplet().1).then_some(HoldPayer { account, held })
     };
     let payers: Vec<_> = group.into_iter().filter_map(&operation_at).filter_map(payer_of).collect();
 

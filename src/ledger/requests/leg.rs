@@ -143,22 +143,32 @@ impl Leg {
     }
 
     /// Returns the request for each account of the list, in its order.
-    pub(crate) fn parts(&self) -> impl DoubleEndedIterator<Item = &Described> + Clone {
+    pub(crate) fn shares(&self) -> impl DoubleEndedIterator<Item = &Described> + Clone {
         std::iter::once(&self.payment).chain(&self.others)
     }
 
     /// Returns the request of each payer. All transfers of a refund have the same one.
     pub(crate) fn payers(&self) -> impl Iterator<Item = &Described> {
-        self.parts().take(if self.is_split_refund() { 1 } else { usize::MAX })
+        self.shares().take(if self.is_split_refund() { 1 } else { usize::MAX })
     }
 
-    pub(crate) fn parts_mut(&mut self) -> impl Iterator<Item = &mut Described> {
+    pub(crate) fn shares_mut(&mut self) -> impl Iterator<Item = &mut Described> {
         std::iter::once(&mut self.payment).chain(&mut self.others)
+    }
+
+    #[deprecated = "use `shares`"]
+    pub(crate) fn parts(&self) -> impl DoubleEndedIterator<Item = &Described> + Clone {
+        self.shares()
+    }
+
+    #[deprecated = "use `shares_mut`"]
+    pub(crate) fn parts_mut(&mut self) -> impl Iterator<Item = &mut Described> {
+        self.shares_mut()
     }
 
     /// Returns all requests that the index may have a past for.
     pub(crate) fn questions_mut(&mut self) -> impl Iterator<Item = &mut Described> {
-        let unlisted = self.hold_end.unlisted_mut().iter_mut().map(|payer| &mut payer.part);
+        let unlisted = self.hold_end.unlisted_mut().iter_mut().map(|payer| &mut payer.share);
         std::iter::once(&mut self.payment).chain(&mut self.others).chain(&mut self.key_questions).chain(unlisted)
     }
 

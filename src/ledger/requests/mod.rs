@@ -17,7 +17,7 @@ pub(crate) mod order;
 pub(crate) mod order_history;
 pub(super) mod pack;
 pub(super) mod past;
-pub(crate) mod payment_parts;
+pub(crate) mod payment_entries;
 pub(super) mod predecessor;
 pub(super) mod receipt;
 pub(crate) mod refusal;

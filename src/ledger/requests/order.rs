@@ -305,8 +305,8 @@ impl Order {
             Self::Transfers(requests, until) => (requests, *until),
             _ => (&[], Deadline::NEVER),
         };
-        let parts = self.legs().iter().flat_map(Leg::parts).map(|part| (&part.request, part.until));
-        requests.iter().map(move |request| (request, until)).chain(parts)
+        let shares = self.legs().iter().flat_map(Leg::shares).map(|share| (&share.request, share.until));
+        requests.iter().map(move |request| (request, until)).chain(shares)
     }
 }
 
@@ -317,7 +317,7 @@ fn check_leg(leg: &Leg, is_group_alone: bool) -> Result<(), FormError> {
 
     // The account that the list names, and the one that all its transfers share.
     let sides = |one: &Request| if is_refund { (one.to, one.from) } else { (one.from, one.to) };
-    let requests = || leg.parts().map(|part| &part.request);
+    let requests = || leg.shares().map(|share| &share.request);
     let is_well_formed = || {
         requests().all(|one| (one.id, one.amount, sides(one).1) == (first.id, first.amount, sides(first).1))
             && AccountList::new(requests().map(|one| sides(one).0)).is_ok()

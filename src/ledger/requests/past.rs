@@ -37,7 +37,7 @@ pub struct Used {
 impl Used {
     /// Returns the use by an unsettled entry.
     pub fn new(seq: Seq, operation: &Operation, details: &Details) -> Self {
-        let (from, to, amount) = operation.parts();
+        let (from, to, amount) = operation.triplet();
         let refund_of = details.refunded_payment(amount);
         let source = Source::of(details, amount);
         Self { id: operation.id, from, to, amount, seq, height: None, total: amount, refund_of, source }

@@ -150,13 +150,13 @@ pub struct Found {
 impl Found {
     /// Returns the outcome of an id that was used for this action.
     pub(crate) fn new(id: TransferId, action: &Action, verdict: Verdict) -> Self {
-        let (from, to, amount) = action.parts();
-        Self { is_hold: matches!(action, Action::Hold { .. }), ..Self::of_parts(id, from, to, amount, verdict) }
+        let (from, to, amount) = action.triplet();
+        Self { is_hold: matches!(action, Action::Hold { .. }), ..Self::of_triplet(id, from, to, amount, verdict) }
     }
 
     /// Returns an outcome without anything more about the decision. For tests that play a node.
     #[doc(hidden)]
-    pub fn of_parts(id: TransferId, from: AccountId, to: AccountId, amount: Amount, verdict: Verdict) -> Self {
+    pub fn of_triplet(id: TransferId, from: AccountId, to: AccountId, amount: Amount, verdict: Verdict) -> Self {
         Self {
             id,
             from,
@@ -180,8 +180,8 @@ impl Found {
         match &self.verdict {
             Verdict::Refused(grounds) => grounds.action(from, to, amount, is_hold),
             _ if is_hold => Action::Hold { from, to, amount },
-            Verdict::Approved(_) => Action::of_parts_without_hold(from, to, amount),
-            Verdict::Pending => Action::of_parts(from, to, amount),
+            Verdict::Approved(_) => Action::of_triplet_without_hold(from, to, amount),
+            Verdict::Pending => Action::of_triplet(from, to, amount),
         }
     }
 

@@ -6,7 +6,7 @@
 //! - An entry of format level 1 has no details, so it matches a request with any reference.
 //! - A home accepts any successor for an account that has been reopened since, but an entry matches only its own.
 
-use super::payment_parts::{LeastPaid, pays};
+use super::payment_entries::{LeastPaid, pays};
 use super::request::Found;
 use super::split::PaymentPart;
 use crate::ledger::{Action, Details, HoldState};

@@ -151,11 +151,16 @@ pub struct Split {
 /// Returns the id of an entry of a refund to several payers. The first entry has the id of the request.
 ///
 /// The other ids are a millisecond later, so a home never forgets them before the first.
-pub(crate) fn refund_part_id(first: TransferId, index: usize) -> TransferId {
+pub(crate) fn refund_entry_id(first: TransferId, index: usize) -> TransferId {
     if index == 0 {
         return first;
     }
     let hash = Hasher::new("paxbank refund part").bytes(&first.to_bytes()).number(index as u64).finish();
     let random = hash.as_bytes().first_chunk().map_or(0, |bytes| u128::from_be_bytes(*bytes));
     TransferId::from_parts(first.unix_ms() + 1, random)
+}
+
+#[deprecated = "use `refund_entry_id`"]
+pub(crate) fn refund_part_id(first: TransferId, index: usize) -> TransferId {
+    refund_entry_id(first, index)
 }

@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use serde_json::{Value, json};
 
 use crate::ledger::kind::TransferKind;
-use crate::ledger::payment_parts::RefundRelabeler;
+use crate::ledger::payment_entries::RefundRelabeler;
 use crate::ledger::{Action, Block, Details, Entry};
 use crate::output::json::{self, EntryJson};
 use crate::types::{AccountId, Amount, Height};

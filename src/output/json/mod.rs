@@ -57,7 +57,7 @@ pub(crate) use reach::{ReachJson, StrandedRefillJson};
 pub(crate) use reason::ReasonJson;
 pub(crate) use report::ReportLineJson;
 pub(crate) use schedules::{AccountScheduleJson, RuleJson, ScheduleNotesJson, SweepJson};
-pub(crate) use split::PartJson;
+pub(crate) use split::PaymentPartJson;
 pub(crate) use statement::{PaymentsJson, StatementEntryJson};
 pub(crate) use totals::{PaymentTotalsJson, REFUNDS_NOTICE};
 pub(crate) use unit::{FurtherUnitJson, UnitJson};

@@ -31,7 +31,7 @@ pub(crate) struct SplitJson {
     pub(crate) other_payments: Vec<TransferId>,
     /// The entries of a payment that named several payers, or of a refund to them. Each is an ordinary payment.
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub(crate) parts: Vec<PartJson>,
+    pub(crate) parts: Vec<PaymentPartJson>,
     /// Money that would have counted, at sites that could not be reached: that of the payers, and that of an account
     /// to fill. After a retry, the money at the sites that are down now.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -78,7 +78,7 @@ pub(crate) struct SplitJson {
 /// An entry of a payment with several payers.
 #[derive(Clone, Debug, Serialize)]
 #[cfg_attr(feature = "http", derive(utoipa::ToSchema), schema(as = PaymentPart))]
-pub(crate) struct PartJson {
+pub(crate) struct PaymentPartJson {
     /// The account that pays.
     pub(crate) from: AccountId,
     /// The account that is paid.
@@ -176,7 +176,7 @@ impl SplitJson {
         let Receipt { parts, out_of_reach: by_site, balance, payee_balance, balances, left_behind, .. } = receipt;
         let part = |&PaymentPart { from, to, amount }: &PaymentPart| {
             let balance = balances.get(&from.whole()).or(balances.get(&to.whole())).copied();
-            PartJson {
+            PaymentPartJson {
                 from,
                 to,
                 from_account: from.whole(),

@@ -77,8 +77,8 @@ impl RecentReferences {
         let mut has_ended = false;
         for leg in legs.iter_mut().filter(|leg| leg.payment.until > deadline && references(leg).any(is_recorded)) {
             has_ended = true;
-            for part in leg.parts_mut() {
-                part.until = deadline;
+            for share in leg.shares_mut() {
+                share.until = deadline;
             }
         }
         has_ended
@@ -99,5 +99,5 @@ impl RecentReferences {
 }
 
 fn references(leg: &Leg) -> impl Iterator<Item = PayerReference> {
-    leg.payers().filter_map(|part| Some((part.request.from.whole(), part.details.reference_key()?.into())))
+    leg.payers().filter_map(|share| Some((share.request.from.whole(), share.details.reference_key()?.into())))
 }

@@ -44,7 +44,7 @@ fn hold_to_complete(leg: &Leg) -> Option<TransferId> {
 }
 
 fn listed_holds(order: &Order) -> Vec<ListedHold> {
-    let listed = |leg: &Leg| Some((hold_to_complete(leg)?, leg.parts().map(|part| part.request.from).collect()));
+    let listed = |leg: &Leg| Some((hold_to_complete(leg)?, leg.shares().map(|share| share.request.from).collect()));
     order.legs().iter().filter_map(listed).collect()
 }
 
@@ -129,12 +129,12 @@ impl Service {
     ) -> Result<Order, Failure> {
         let Order::Legs { legs, together } = &mut order else { return Ok(order) };
 
-        let listed: ListedPayers = legs.iter().flat_map(Leg::parts).filter_map(listed_payer).collect();
+        let listed: ListedPayers = legs.iter().flat_map(Leg::shares).filter_map(listed_payer).collect();
         for (leg, payers) in legs.iter_mut().filter(|leg| hold_to_complete(leg).is_some()).zip(payers) {
             leg.hold_end = hold_end(leg, payers, &listed, reads);
         }
 
-        let entries = |leg: &Leg| leg.parts().count() + leg.hold_end.unlisted_holders().count();
+        let entries = |leg: &Leg| leg.shares().count() + leg.hold_end.unlisted_holders().count();
         if *together && legs.iter().map(entries).sum::<usize>() > TOGETHER_MAX {
             return Err(bad_call(FormError::Group.to_string()));
         }
@@ -153,21 +153,21 @@ fn hold_end(leg: &Leg, payers: Vec<HoldPayer>, in_call: &ListedPayers, reads: &R
         return HoldEnd::NotFound;
     }
 
-    let is_own = |payer: &HoldPayer| leg.parts().any(|part| part.request.from == payer.account);
+    let is_own = |payer: &HoldPayer| leg.shares().any(|share| share.request.from == payer.account);
     let (listed, others): (Vec<_>, Vec<_>) = payers.into_iter().partition(is_own);
     let unlisted = |HoldPayer { account, held }| {
         let request = Request { from: account, ..leg.payment.request };
-        let part = Described { request, past: Past::default(), ..leg.payment.clone() };
+        let share = Described { request, past: Past::default(), ..leg.payment.clone() };
 
         // The entries of another leg with the same id would look like those of this one.
-        let own_leg = listed_payer(&part).and_then(|(share, _)| in_call.get(&share).copied());
+        let own_leg = listed_payer(&share).and_then(|(key, _)| in_call.get(&key).copied());
         if own_leg == Some(request.id) {
             return None;
         }
 
         let may_pay = reads.is_granted(|grants, facts| grants.may_charge_in(facts, account, request.to));
         let may_read = reads.may_read(account.whole());
-        Some(UnlistedPayer { part, held, has_own_leg: own_leg.is_some(), may_pay, may_read })
+        Some(UnlistedPayer { share, held, has_own_leg: own_leg.is_some(), may_pay, may_read })
     };
 
     let unlisted: Vec<_> = others.into_iter().filter_map(unlisted).collect();

@@ -2,7 +2,7 @@
 //!
 //! A *key* is a text that an account may use only once: the reference of a hold, an opening or a change of state, or
 //! the *call key* of everything that one call sends. A *leg* is one payment, hold, charge, release or refund, and has a
-//! *request* for each of its payers (`parts`). The *past* of a request is the earlier use of its key, which the index
+//! *request* for each of its payers (`shares`). The *past* of a request is the earlier use of its key, which the index
 //! finds.
 
 use std::time::Duration;
@@ -76,8 +76,8 @@ impl Service {
         if order_key.is_none() {
             return;
         }
-        for part in leg.parts_mut() {
-            part.details.order_key = None;
+        for share in leg.shares_mut() {
+            share.details.order_key = None;
         }
         if self.ports.facts().level() >= LEVEL_WITH_KEYS {
             let question = |&Described { request, until, .. }: &Described| Described {
@@ -95,7 +95,7 @@ impl Service {
     pub(super) async fn allow_keys(&self, legs: &mut [Leg]) -> Result<(), Failure> {
         let has_keys = legs.iter().any(|leg| leg.level() >= LEVEL_WITH_KEYS);
         if has_keys && !self.allow_level_if_possible(LEVEL_WITH_KEYS).await? {
-            for details in legs.iter_mut().flat_map(Leg::parts_mut).map(|part| &mut part.details) {
+            for details in legs.iter_mut().flat_map(Leg::shares_mut).map(|share| &mut share.details) {
                 if details.reference_kind != ReferenceKind::Hold && details.level() < LEVEL_WITH_METADATA {
                     details.leave_out_above(LEVEL_WITH_KEYS - 1);
                 }
@@ -118,9 +118,10 @@ impl Service {
 
     /// Returns the settlement to wait for, if the log of another site may have the reference of a new hold (K3).
     pub(super) async fn settlement_for_holds(&self, legs: &[Leg]) -> Result<Option<AwaitedSettlement>, Failure> {
-        let is_new = |part: &Described| part.details.reference_kind == ReferenceKind::Hold && part.past.used.is_none();
-        for leg in legs.iter().filter(|leg| !leg.manner.is_alone && leg.parts().all(is_new)) {
-            let payers = leg.parts().map(|part| part.request.from).collect();
+        let is_new =
+            |share: &Described| share.details.reference_kind == ReferenceKind::Hold && share.past.used.is_none();
+        for leg in legs.iter().filter(|leg| !leg.manner.is_alone && leg.shares().all(is_new)) {
+            let payers = leg.shares().map(|share| share.request.from).collect();
             if self.ports.other_sites.send(HaveOtherSites(payers)).await.map_err(|_| stopped())? {
                 let left_ms = leg.payment.until.0.saturating_sub(self.ports.steady.now().0);
                 let within = Duration::from_millis(PATIENCE_MS.min(left_ms / 3));

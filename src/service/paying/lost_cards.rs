@@ -4,7 +4,7 @@
 //! for the reference under the payer, and would find nothing. So the leg gets a copy with the old card, by which the
 //! Ledger answers it as a retry. That copy is never paid.
 //!
-//! A *leg* is one payment, hold, charge, release or refund, and has a request for each of its payers (`parts`).
+//! A *leg* is one payment, hold, charge, release or refund, and has a request for each of its payers (`shares`).
 
 use crate::actors::index::Statements;
 use crate::actors::message::{ReadPredecessors, Recall};
@@ -22,7 +22,7 @@ impl Service {
     }
 
     pub(super) fn has_successor_in(&self, legs: &[Leg]) -> bool {
-        self.names_successor(legs.iter().flat_map(Leg::parts).map(|part| &part.request))
+        self.names_successor(legs.iter().flat_map(Leg::shares).map(|share| &share.request))
     }
 
     pub(in crate::service) async fn predecessors(&self, account: AccountId) -> Result<Vec<Predecessor>, Failure> {
@@ -48,7 +48,7 @@ impl Service {
         let mut holders = Vec::new();
         for leg in legs {
             if let Some(hold) = leg.payment.details.from_hold {
-                let payers: Vec<_> = leg.payers().map(|part| part.request.from).collect();
+                let payers: Vec<_> = leg.payers().map(|share| share.request.from).collect();
                 for new in payers {
                     for Predecessor { old, holds, .. } in self.predecessors(new).await? {
                         let Ok(old) = old.at(new.home()) else { continue };
@@ -89,7 +89,7 @@ impl Service {
 
     /// Gives each leg that repeats a payment of a replaced card its first form.
     pub(super) async fn add_first_attempts(&self, index: &Statements, legs: &mut [Leg]) -> Result<(), Failure> {
-        for leg in legs.iter_mut().filter(|leg| self.names_successor(leg.parts().map(|part| &part.request))) {
+        for leg in legs.iter_mut().filter(|leg| self.names_successor(leg.shares().map(|share| &share.request))) {
             let Some(mut first) = self.first_attempt(index, leg).await? else { continue };
             self.look_up_past(index, std::slice::from_mut(&mut first), None).await?;
             leg.first_attempt = Some(first.into());
@@ -106,7 +106,7 @@ impl Service {
             let named = payer.request.from;
             let is_old_payer = paid_by.whole() != named.whole();
 
-            for Described { request, .. } in first.parts_mut() {
+            for Described { request, .. } in first.shares_mut() {
                 if is_old_payer && request.from == named {
                     request.from = paid_by.whole().at(named.home()).unwrap_or(named);
                     has_old_card = true;
@@ -195,16 +195,18 @@ impl Answerer {
 
 /// Lists `old` just before `new` among the payers of a leg, unless it is listed already.
 fn insert_payer(leg: &mut Leg, old: AccountId, new: AccountId) {
-    let mut parts: Vec<_> = leg.parts().cloned().collect();
-    let Some(position) = parts.iter().position(|part| part.request.from == new) else { return };
-    if leg.payment.details.is_refund() || parts.len() == PAYERS_MAX || parts.iter().any(|part| part.request.from == old)
+    let mut shares: Vec<_> = leg.shares().cloned().collect();
+    let Some(position) = shares.iter().position(|share| share.request.from == new) else { return };
+    if leg.payment.details.is_refund()
+        || shares.len() == PAYERS_MAX
+        || shares.iter().any(|share| share.request.from == old)
     {
         return;
     }
 
-    let mut part = parts[position].clone();
-    part.request.from = old;
-    parts.insert(position, part);
-    leg.payment = parts.remove(0);
-    leg.others = parts;
+    let mut share = shares[position].clone();
+    share.request.from = old;
+    shares.insert(position, share);
+    leg.payment = shares.remove(0);
+    leg.others = shares;
 }

@@ -3,7 +3,7 @@
 //! Some orders are prepared first (`preparing.rs`). The orders of a connection reach the Ledger in the order of their
 //! arrival all the same, except for those that wait for a settlement or read blocks: no sale queues behind a refund.
 //!
-//! A *leg* is one payment, hold, charge, release or refund, and has a *request* for each of its payers (`parts`). A
+//! A *leg* is one payment, hold, charge, release or refund, and has a *request* for each of its payers (`shares`). A
 //! *slot* is the number of an open call on this connection. [`Reads`] has the client's rights.
 
 use std::iter::repeat_n;
@@ -115,12 +115,12 @@ fn read_legs(legs: Vec<CallLeg>, wait: Wait, until: Deadline, tells_balance: boo
         let CallLeg {
             transfers, details, price, up_to, alone, payee_balance, accounts, sale, void, whole_hold, ..
         } = leg;
-        let mut parts = transfers.iter().zip(repeat_n(details, transfers.len())).map(|(transfer, details)| {
+        let mut shares = transfers.iter().zip(repeat_n(details, transfers.len())).map(|(transfer, details)| {
             let amount = if price == Price::All { Amount::new(u64::MAX) } else { transfer.3 };
             let request = Request { amount, ..transfer.request(wait) };
             Described { request, until, details, past: Past::default() }
         });
-        let payment = match parts.next() {
+        let payment = match shares.next() {
             Some(first) if transfers.len() <= PAYERS_MAX => first,
             _ => return Err(bad_call(format!("a payment has 1 to {PAYERS_MAX} payers"))),
         };
@@ -128,7 +128,7 @@ fn read_legs(legs: Vec<CallLeg>, wait: Wait, until: Deadline, tells_balance: boo
         let manner = Manner { pays_part: up_to, is_alone: alone };
         Ok(Leg {
             payment,
-            others: parts.collect(),
+            others: shares.collect(),
             price,
             manner,
             allowance: Allowance::default(),
@@ -186,9 +186,9 @@ impl Reads {
     }
 
     fn grant(&self, leg: &mut Leg) {
-        leg.tells_balance = leg.tells_balance && leg.payers().all(|part| self.may_read(part.request.from.whole()));
+        leg.tells_balance = leg.tells_balance && leg.payers().all(|share| self.may_read(share.request.from.whole()));
         leg.tells_payee_balance =
-            leg.tells_payee_balance && leg.parts().all(|part| self.may_read(part.request.to.whole()));
+            leg.tells_payee_balance && leg.shares().all(|share| self.may_read(share.request.to.whole()));
         leg.allowance.may_borrow = self.is_granted(|grants, _| grants.advance);
         if leg.price.is_fixed() {
             return;
@@ -197,7 +197,7 @@ impl Reads {
         let may_empty = |payer: &AccountId| {
             leg.price == Price::All && self.is_granted(|grants, facts| grants.may_freeze_in(facts, *payer))
         };
-        leg.allowance.may_empty = leg.payers().map(|part| part.request.from).filter(may_empty).collect();
+        leg.allowance.may_empty = leg.payers().map(|share| share.request.from).filter(may_empty).collect();
     }
 }
 

@@ -4,7 +4,7 @@
 //! 2. The index finds the order's *past*: earlier payments with the same reference, and earlier refunds.
 //! 3. Some orders wait for a settlement, because the log of another site may matter.
 //!
-//! A *leg* is one payment, hold, charge, release or refund, and has a *request* for each of its payers (`parts`).
+//! A *leg* is one payment, hold, charge, release or refund, and has a *request* for each of its payers (`shares`).
 
 use std::time::Duration;
 
@@ -207,13 +207,13 @@ impl Service {
 
     /// Adds what the index knows of earlier payments.
     pub(super) async fn look_up(&self, index: &Statements, legs: &mut [Leg]) -> Result<(), Failure> {
-        let parts = || legs.iter().flat_map(Leg::parts);
-        let at_site = parts().find(|part| part.details.reference.is_some() && part.request.from.is_remote_part());
-        let at_site = at_site.map(|part| part.request.from);
+        let shares = || legs.iter().flat_map(Leg::shares);
+        let at_site = shares().find(|share| share.details.reference.is_some() && share.request.from.is_remote_part());
+        let at_site = at_site.map(|share| share.request.from);
         let durable = match at_site {
             Some(remote_part) => Some(self.height_for_part(remote_part).await?),
             // The payment to refund may be in the last block.
-            None if parts().any(|part| part.details.is_refund()) => Some(self.head().await?.height),
+            None if shares().any(|share| share.details.is_refund()) => Some(self.head().await?.height),
             None => None,
         };
         self.look_up_at(index, legs, durable).await
@@ -299,11 +299,11 @@ pub(super) fn needed_level(legs: &[Leg], together: bool) -> u8 {
 }
 
 fn level_for_leg(leg: &Leg) -> u8 {
-    let stands_in_for_home = |part: &Described| part.details.is_invoice() && part.request.from.is_remote_part();
+    let stands_in_for_home = |share: &Described| share.details.is_invoice() && share.request.from.is_remote_part();
     let level_of_payers = if leg.payers().nth(1).is_some() {
         // A payer that pays nothing gets an entry of 0 (L15).
         LEVEL_WITH_PAYMENTS_OF_NOTHING
-    } else if leg.parts().any(stands_in_for_home) {
+    } else if leg.shares().any(stands_in_for_home) {
         LEVEL_WITH_REFERENCES_ELSEWHERE
     } else {
         LEVEL_FIRST

@@ -7,7 +7,7 @@
 //!   log of another site (R15, A4).
 //!
 //! A refund runs against its sale: its `from` is the shop's account, and its `to` is the customer's, which was the
-//! *payer* of the sale. A *leg* is one payment, hold, charge, release or refund. Its `parts` are one request for each
+//! *payer* of the sale. A *leg* is one payment, hold, charge, release or refund. Its `shares` are one request for each
 //! of the customer's accounts. A leg `is_alone` if this site may decide it without the others.
 
 use std::collections::BTreeSet;
@@ -26,8 +26,8 @@ impl Service {
     /// Rewrites each refund so that it names the accounts of its payment: the replaced account that has paid, and the
     /// shop's account that was paid.
     pub(super) async fn find_sales(&self, index: &Statements, legs: &mut [Leg]) -> Result<(), Failure> {
-        let is_unresolved = |part: &Described| part.details.replaces.is_none() && part.details.paid_to.is_none();
-        let needs_search = |leg: &&mut Leg| leg.payment.details.is_refund() && leg.parts().all(is_unresolved);
+        let is_unresolved = |share: &Described| share.details.replaces.is_none() && share.details.paid_to.is_none();
+        let needs_search = |leg: &&mut Leg| leg.payment.details.is_refund() && leg.shares().all(is_unresolved);
         let refunds: Vec<_> = legs.iter_mut().filter(needs_search).collect();
         let (height, pairs) = self.ports.replacements.send(ReadReplacements).await.map_err(|_| stopped())?;
         let mut unsettled = Replacements::default();
@@ -47,12 +47,12 @@ impl Service {
         for leg in refunds {
             // Each part has one answer: the account that it names, and the accounts that this one has replaced.
             let mut payers = Vec::new();
-            for (query, mut possible_payers) in answers.by_ref().take(leg.parts().count()) {
+            for (query, mut possible_payers) in answers.by_ref().take(leg.shares().count()) {
                 self.add_own_sales(&query, &mut possible_payers).await?;
                 payers.push(possible_payers);
             }
             assign_payers(leg, &payers);
-            if leg.parts().any(|part| part.details.is_for_other_shop()) {
+            if leg.shares().any(|share| share.details.is_for_other_shop()) {
                 self.allow_level_if_possible(LEVEL_WITH_REFUNDS_ELSEWHERE).await?;
             }
         }
@@ -101,7 +101,7 @@ impl Service {
     async fn first_deadline_of_unknown(&self, legs: &[Leg]) -> Result<Option<Deadline>, Failure> {
         // A refund to several payers also names those that paid nothing. The entries of a payment share a block (L16).
         let is_missing =
-            |leg: &&Leg| leg.payment.details.is_refund() && leg.parts().all(|refund| refund.past.paid.is_none());
+            |leg: &&Leg| leg.payment.details.is_refund() && leg.shares().all(|refund| refund.past.paid.is_none());
         let missing: Vec<_> = legs.iter().filter(is_missing).collect();
         if missing.is_empty() {
             return Ok(None);
@@ -109,14 +109,14 @@ impl Service {
         let own_payment = |Described { request, details, .. }: &Described| {
             Some((details.refund_of?, self.own_part_of(details.refunded_payer(request.to))))
         };
-        let ids = missing.iter().flat_map(|leg| leg.parts()).filter_map(own_payment).collect();
+        let ids = missing.iter().flat_map(|leg| leg.shares()).filter_map(own_payment).collect();
         let (_, found) = self.ports.recall.send(Recall(ids)).await.map_err(|_| stopped())?;
         let mut found = found.into_iter();
         let is_unknown = |leg: &&Leg| {
             let payee = leg.payment.details.refunded_payee(leg.payment.request.from);
             let is_paid = |found: &Found| matches!(found.verdict, Verdict::Approved(_)) && found.to == payee;
             // `count` consumes all answers for this leg, which `any` would not.
-            found.by_ref().take(leg.parts().count()).flatten().filter(is_paid).count() == 0
+            found.by_ref().take(leg.shares().count()).flatten().filter(is_paid).count() == 0
         };
         Ok(missing.into_iter().filter(is_unknown).map(|leg| leg.payment.until).min())
     }
@@ -127,38 +127,38 @@ impl Service {
     }
 }
 
-/// Returns a query for each part of a refund whose payer has `replaced` these cards.
+/// Returns a query for each share of a refund whose payer has `replaced` these cards.
 fn sale_queries(leg: &Leg, replaced: Vec<AccountId>) -> impl Iterator<Item = SaleQuery> {
-    leg.parts().filter_map(move |Described { request, details, .. }| {
+    leg.shares().filter_map(move |Described { request, details, .. }| {
         let is_of_any_shop = leg.manner.is_alone && !details.has_terms();
         let replaced = if details.has_terms() { Vec::new() } else { replaced.clone() };
         Some(SaleQuery { payment: details.refund_of?, from: request.from, to: request.to, is_of_any_shop, replaced })
     })
 }
 
-/// Replaces each part of a refund by one for each of its `payers` that has paid. No payer gets two parts.
+/// Replaces each share of a refund by one for each of its `payers` that has paid. No payer gets two shares.
 fn assign_payers(leg: &mut Leg, payers: &[Vec<PossiblePayer>]) {
-    let mut assigned: BTreeSet<_> = leg.parts().map(|part| part.request.to.whole()).collect();
-    let mut parts = Vec::new();
-    for (named, payers) in leg.parts().zip(payers) {
-        let count = parts.len();
+    let mut assigned: BTreeSet<_> = leg.shares().map(|share| share.request.to.whole()).collect();
+    let mut shares = Vec::new();
+    for (named, payers) in leg.shares().zip(payers) {
+        let count = shares.len();
         let has_paid = |payer: &&PossiblePayer| payer.payee.is_some();
         for &PossiblePayer { account, payee } in payers.iter().filter(has_paid) {
-            let mut part = named.clone();
-            part.details.replaces = (account != named.request.to).then(|| account.into());
-            part.details.paid_to = payee.filter(|payee| *payee != named.request.from).map(Box::new);
-            let gets_part = account == named.request.to || assigned.insert(account);
-            parts.extend(gets_part.then_some(part));
+            let mut share = named.clone();
+            share.details.replaces = (account != named.request.to).then(|| account.into());
+            share.details.paid_to = payee.filter(|payee| *payee != named.request.from).map(Box::new);
+            let gets_share = account == named.request.to || assigned.insert(account);
+            shares.extend(gets_share.then_some(share));
         }
-        if parts.len() == count {
+        if shares.len() == count {
             // No possible payer is known to have paid, so the Ledger decides the part as it was sent.
-            parts.push(named.clone());
+            shares.push(named.clone());
         }
     }
     // A refund that is held, or paid out of a hold, is a single entry, so it goes to the first payer only.
-    let mut parts = parts.into_iter().take(if leg.payment.details.has_terms() { 1 } else { usize::MAX });
-    if let Some(first) = parts.next() {
+    let mut shares = shares.into_iter().take(if leg.payment.details.has_terms() { 1 } else { usize::MAX });
+    if let Some(first) = shares.next() {
         leg.payment = first;
-        leg.others = parts.collect();
+        leg.others = shares.collect();
     }
 }

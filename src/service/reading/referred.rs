@@ -177,7 +177,7 @@ impl LogResults {
         for ShownEntry { seq, operation, time_ms, details } in entries {
             let Some(details) = details else { continue };
             let id = operation.id;
-            let (from, to, amount) = operation.parts();
+            let (from, to, amount) = operation.triplet();
             let is_transfer = matches!(operation.action, Action::Transfer { .. });
 
             if let Some(payment) = details.refund_of

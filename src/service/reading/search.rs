@@ -11,7 +11,7 @@ use std::sync::{Arc, Mutex};
 use tokio::sync::Semaphore;
 
 use crate::client::locked;
-use crate::ledger::payment_parts::parts_around;
+use crate::ledger::payment_entries::entries_around;
 use crate::ledger::{Approval, Block, Entry, Found, Verdict};
 use crate::service::callers::caller::Reads;
 use crate::service::{Service, failure};
@@ -136,7 +136,7 @@ pub(super) fn traces_in(block: &Block, id: TransferId) -> impl Iterator<Item = F
         let operation_at =
             |seq: Seq| run?.operations.get(usize::try_from(seq.0.checked_sub(run?.first.0)?).ok()?).copied();
         let mut found = Found::new(id, &operation.action, Verdict::Approved(Approval { origin, seq, height }));
-        found.parts = parts_around(seq, operation_at, block.extras_of(origin));
+        found.parts = entries_around(seq, operation_at, block.extras_of(origin));
         found.described(time_ms, details)
     })
 }

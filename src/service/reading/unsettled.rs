@@ -14,7 +14,7 @@ use tokio::task::yield_now;
 use super::questions::Answerer;
 use crate::ledger::details::canonical;
 use crate::ledger::log_search::{LogKey, LogQuery, ShownEntry};
-use crate::ledger::payment_parts::RefundRelabeler;
+use crate::ledger::payment_entries::RefundRelabeler;
 use crate::ledger::{Action, Details, Entry, Operation};
 use crate::service::callers::caller::Reads;
 use crate::service::{Service, failure};

@@ -13,7 +13,7 @@ use super::row::{
 };
 use crate::ledger::Details;
 use crate::ledger::kind::TransferKind;
-use crate::ledger::split::refund_part_id;
+use crate::ledger::split::refund_entry_id;
 use crate::types::{PAYERS_MAX, TransferId};
 
 /// Greatest distance between two entries, in rows, at which one long read is cheaper than a read for each entry.
@@ -87,7 +87,7 @@ impl ChainIndex {
             };
             if details.refund_of == own.refund_of {
                 parts += 1;
-                if refund_part_id(first, parts) == *id {
+                if refund_entry_id(first, parts) == *id {
                     return Ok(Some(RefundLabel { id: first, reference: details.reference }));
                 }
             } else if !TransferKind::of(Some(&details)).changes_debt() {

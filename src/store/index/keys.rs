@@ -33,7 +33,7 @@ impl ChainIndex {
         if details.reference_kind.is_payment() && details.order_key.is_none() {
             return;
         }
-        let (payer, payee, amount) = operation.parts();
+        let (payer, payee, amount) = operation.triplet();
         let (Some(from), Some(to)) = (self.accounts.number(payer), self.accounts.number(payee)) else { return };
         let is_in_references = details.reference_kind.is_payment() && details.uses_reference(amount);
         // The first key of such a payment is its reference, which `references` has indexed.

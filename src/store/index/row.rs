@@ -233,24 +233,24 @@ pub(super) fn details_rows(details: &Details, seq: Seq, sale: SaleAccounts) -> i
         pack_mark: details.pack_mark(),
         lengths,
         metadata_length,
-        text: part_of(texts, 0),
+        text: chunk_of(texts, 0),
     };
 
     let text_bytes = reference.len() + note.len() + metadata.len();
     let more = (FIRST_TEXT_BYTES..text_bytes).step_by(TEXT_BYTES).take(DETAILS_ROWS_MAX - 1);
-    std::iter::once_with(head).map(Row::Details).chain(more.map(move |start| Row::Text(part_of(texts, start))))
+    std::iter::once_with(head).map(Row::Details).chain(more.map(move |start| Row::Text(chunk_of(texts, start))))
 }
 
 /// Returns the bytes of the joined texts from `start` on, padded with zeros.
-fn part_of<const BYTES: usize>(texts: [&str; 3], mut start: usize) -> [u8; BYTES] {
-    let mut part = [0; BYTES];
-    let mut room = &mut part[..];
+fn chunk_of<const BYTES: usize>(texts: [&str; 3], mut start: usize) -> [u8; BYTES] {
+    let mut chunk = [0; BYTES];
+    let mut room = &mut chunk[..];
     for text in texts {
         // A slice takes what fits, and never fails.
         drop(room.write(text.as_bytes().get(start..).unwrap_or_default()));
         start = start.saturating_sub(text.len());
     }
-    part
+    chunk
 }
 
 /// Reads the details of a transfer from the rows after its own.

@@ -183,11 +183,11 @@ fn r13_a_block_with_more_of_our_entries_than_the_log_holds_is_not_stored() {
     let _ = journal.write(vec![Record::Admitted, log(1, 1), Record::Block(block(&mut bank, 2))]);
 }
 
-/// Returns a checkpoint of `bank` with this number of parts, each of which needs a write.
-fn checkpoint(bank: &Bank, parts: usize) -> Record {
+/// Returns a checkpoint of `bank` with this number of pieces, each of which needs a write.
+fn checkpoint(bank: &Bank, pieces: usize) -> Record {
     let (memory, settled_at) = (Memory::new(100), SettledAt::default());
-    let part = Checkpoint::parts(bank, &memory, &settled_at, settled_at.last_up_to(Seq(0)), 100).remove(0);
-    Record::Checkpoint { parts: vec![part; parts], complete: true }
+    let piece = Checkpoint::pieces(bank, &memory, &settled_at, settled_at.last_up_to(Seq(0)), 100).remove(0);
+    Record::Checkpoint { pieces: vec![piece; pieces], complete: true }
 }
 
 fn trim_of_state(write: &Write) -> Option<u64> {
@@ -195,13 +195,13 @@ fn trim_of_state(write: &Write) -> Option<u64> {
 }
 
 #[test]
-fn each_write_contains_one_part_of_a_checkpoint_and_the_last_part_makes_it_valid() {
+fn each_write_contains_one_piece_of_a_checkpoint_and_the_last_piece_makes_it_valid() {
     let (mut journal, mut bank) = (journal(), Bank::new(&genesis()));
     let first = block(&mut bank, 1);
     let write = journal.write(vec![log(1, 1), Record::Block(first), checkpoint(&bank, 2)]);
     assert_eq!(ids(&write), [(Stream::Chain, Some(0), 1), (Stream::State, None, 1)]);
     assert_eq!((journal.head().saved, journal.is_saving(), trim_of_state(&write)), (None, true, None));
-    // A write without other records also contains a part.
+    // A write without other records also contains a piece.
     let write = journal.write(Vec::new());
     assert_eq!(ids(&write), [(Stream::State, Some(1), 2)]);
     let saved = Saved { height: Height(1), first: 1, last: 2 };
@@ -210,17 +210,17 @@ fn each_write_contains_one_part_of_a_checkpoint_and_the_last_part_makes_it_valid
 }
 
 #[test]
-fn a_checkpoint_that_arrives_in_parts_is_valid_after_its_last_part() {
+fn a_checkpoint_that_arrives_in_pieces_is_valid_after_its_last_piece() {
     let (mut journal, bank) = (journal(), Bank::new(&genesis()));
-    let parts_record = |count, complete| match checkpoint(&bank, count) {
-        Record::Checkpoint { parts, .. } => Record::Checkpoint { parts, complete },
+    let pieces_record = |count, complete| match checkpoint(&bank, count) {
+        Record::Checkpoint { pieces, .. } => Record::Checkpoint { pieces, complete },
         other => panic!("{other:?}"),
     };
     for first in [1, 4] {
         let before = journal.head().saved;
-        journal.write(vec![parts_record(1, false)]);
+        journal.write(vec![pieces_record(1, false)]);
         assert_eq!((journal.head().saved, journal.is_saving()), (before, false), "there is nothing to write by now");
-        journal.write(vec![parts_record(1, false), parts_record(1, true)]);
+        journal.write(vec![pieces_record(1, false), pieces_record(1, true)]);
         assert_eq!((journal.head().saved, journal.is_saving()), (before, true));
         let write = journal.write(Vec::new());
         let saved = Saved { height: Height(0), first, last: first + 2 };
@@ -239,8 +239,8 @@ fn a_checkpoint_is_completed_before_the_newest_later_one_begins() {
     let write = journal.write(vec![log(1, 1), Record::Block(first), checkpoint(&bank, 5)]);
     assert_eq!((journal.head().saved, trim_of_state(&write)), (saved, None), "the one before counts");
     let second = block(&mut bank, 1);
-    let Record::Checkpoint { parts, .. } = checkpoint(&bank, 2) else { panic!() };
-    let record_of = |complete| Record::Checkpoint { parts: parts.clone(), complete };
+    let Record::Checkpoint { pieces, .. } = checkpoint(&bank, 2) else { panic!() };
+    let record_of = |complete| Record::Checkpoint { pieces: pieces.clone(), complete };
     let write = journal.write(vec![log(2, 1), Record::Block(second), record_of(false)]);
     let saved = Some(Saved { height: Height(0), first: 2, last: 4 });
     assert_eq!((journal.head().saved, trim_of_state(&write)), (saved, Some(2)));
@@ -256,8 +256,8 @@ fn a_checkpoint_is_completed_before_the_newest_later_one_begins() {
 #[test]
 fn an_incomplete_checkpoint_is_trimmed_when_the_next_one_is_complete() {
     let (mut journal, mut bank) = (journal(), Bank::new(&genesis()));
-    let Record::Checkpoint { parts, .. } = checkpoint(&bank, 2) else { panic!() };
-    journal.write(vec![Record::Checkpoint { parts, complete: false }]);
+    let Record::Checkpoint { pieces, .. } = checkpoint(&bank, 2) else { panic!() };
+    journal.write(vec![Record::Checkpoint { pieces, complete: false }]);
     let first = block(&mut bank, 1);
     let write = journal.write(vec![log(1, 1), Record::Block(first), checkpoint(&bank, 1)]);
     assert_eq!(journal.head().saved, Some(Saved { height: Height(1), first: 2, last: 2 }));
@@ -269,7 +269,7 @@ fn the_head_of_a_store_without_a_checkpoint_has_the_fields_of_the_first_release(
     let (mut journal, mut bank) = (journal(), Bank::new(&genesis()));
     let has_new_fields = |journal: &Journal| {
         let bytes = rmp_serde::to_vec_named(journal.head()).unwrap();
-        ["state_last", "saved"].map(|name| bytes.windows(name.len()).any(|part| part == name.as_bytes()))
+        ["state_last", "saved"].map(|name| bytes.windows(name.len()).any(|window| window == name.as_bytes()))
     };
     assert_eq!(has_new_fields(&journal), [false, false]);
     let first = block(&mut bank, 1);

@@ -1,4 +1,4 @@
-//! Checkpoints that are not completely written yet. A checkpoint is stored in *pieces* (`parts`), one record each.
+//! Checkpoints that are not completely written yet. A checkpoint is stored in *pieces*, one record each.
 
 use std::collections::VecDeque;
 
@@ -8,7 +8,7 @@ use crate::types::Height;
 /// The unwritten pieces of one checkpoint.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 struct UnwrittenCheckpoint {
-    parts: VecDeque<Checkpoint>,
+    pieces: VecDeque<Checkpoint>,
     /// The height of the checkpoint's state, or `None` if no piece has arrived.
     height: Option<Height>,
     /// True if no more pieces will arrive.
@@ -17,13 +17,13 @@ struct UnwrittenCheckpoint {
 
 impl UnwrittenCheckpoint {
     /// Adds pieces. If they belong to another checkpoint, replaces the present one and returns true.
-    fn add(&mut self, parts: Vec<Checkpoint>, complete: bool) -> bool {
-        let height = parts.first().map(|part| part.at.height);
+    fn add(&mut self, pieces: Vec<Checkpoint>, complete: bool) -> bool {
+        let height = pieces.first().map(|piece| piece.at.height);
         let is_new = height != self.height || self.complete;
         if is_new {
             *self = Self { height, ..Self::default() };
         }
-        self.parts.extend(parts);
+        self.pieces.extend(pieces);
         self.complete = complete;
         is_new
     }
@@ -42,30 +42,30 @@ pub(super) struct Unwritten {
 
 impl Unwritten {
     /// Adds pieces of a checkpoint. `number` is the number of the next piece to be written.
-    pub(super) fn add(&mut self, parts: Vec<Checkpoint>, complete: bool, number: u64) {
-        let is_fully_queued = self.current.complete && !self.current.parts.is_empty();
+    pub(super) fn add(&mut self, pieces: Vec<Checkpoint>, complete: bool, number: u64) {
+        let is_fully_queued = self.current.complete && !self.current.pieces.is_empty();
         if is_fully_queued || self.next.height.is_some() {
-            self.next.add(parts, complete);
-        } else if self.current.add(parts, complete) {
+            self.next.add(pieces, complete);
+        } else if self.current.add(pieces, complete) {
             // The last piece of this checkpoint also trims the pieces of an earlier, incomplete one.
             self.first = number;
         }
     }
 
     /// Returns true if a piece waits to be written.
-    pub(super) fn has_parts(&self) -> bool {
-        !self.current.parts.is_empty()
+    pub(super) fn has_pieces(&self) -> bool {
+        !self.current.pieces.is_empty()
     }
 
     /// Removes and returns the next piece to write.
-    pub(super) fn take_part(&mut self) -> Option<Checkpoint> {
-        self.current.parts.pop_front()
+    pub(super) fn take_piece(&mut self) -> Option<Checkpoint> {
+        self.current.pieces.pop_front()
     }
 
     /// Turns to the next checkpoint if the piece with the number `last` has completed the current one. Returns the
     /// number of the completed checkpoint's first piece.
     pub(super) fn finish_if_written(&mut self, last: u64) -> Option<u64> {
-        if !self.current.complete || self.has_parts() {
+        if !self.current.complete || self.has_pieces() {
             return None;
         }
         self.current = std::mem::take(&mut self.next);

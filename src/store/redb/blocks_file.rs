@@ -19,8 +19,8 @@ use crate::types::Hash;
 /// The record kind of the header. It has no kind of its own, and shares that of the write-ahead log's header.
 const HEADER_KIND: Kind = Kind::WalHeader;
 
-/// Size of the parts in which a batch is written.
-const PART_BYTES: usize = 1 << 20;
+/// Size of the chunks in which a batch is written.
+const CHUNK_BYTES: usize = 1 << 20;
 
 /// Bytes that are read at once, unless a block is larger.
 pub(super) const WINDOW_BYTES: usize = 256 << 10;
@@ -105,19 +105,19 @@ impl BlocksFile {
         let mut last_block_at = committed.last;
         // `part` buffers the bytes that will be written at the position `at`. The first page is the header.
         let mut at = committed.end.max(PAGE as u64);
-        let mut part = Vec::new();
+        let mut chunk = Vec::new();
 
         for (next_height, record) in blocks {
             if next_height != height + 1 {
                 return Err(StoreError::missing(Stream::Chain.key(height + 1)));
             }
             height = next_height;
-            last_block_at = at + part.len() as u64;
-            self.encode_framed(last_block_at, height, record, &mut part);
-            if part.len() >= PART_BYTES {
-                let pages = part.len() / PAGE * PAGE;
-                self.write_at(at, &part[..pages]).map_err(failed)?;
-                part.drain(..pages);
+            last_block_at = at + chunk.len() as u64;
+            self.encode_framed(last_block_at, height, record, &mut chunk);
+            if chunk.len() >= CHUNK_BYTES {
+                let pages = chunk.len() / PAGE * PAGE;
+                self.write_at(at, &chunk[..pages]).map_err(failed)?;
+                chunk.drain(..pages);
                 at += pages as u64;
             }
         }
@@ -126,26 +126,26 @@ impl BlocksFile {
         }
 
         // Overwrite the rest of the page, because a killed process may have left a frame there.
-        part.resize(part.len().next_multiple_of(PAGE), 0);
-        self.write_at(at, &part).map_err(failed)?;
+        chunk.resize(chunk.len().next_multiple_of(PAGE), 0);
+        self.write_at(at, &chunk).map_err(failed)?;
         self.sync().map_err(failed)?;
-        Ok(BlocksFileEnd { height, last: last_block_at, end: at + part.len() as u64 })
+        Ok(BlocksFileEnd { height, last: last_block_at, end: at + chunk.len() as u64 })
     }
 
     /// Adds a record with its frame and padding to `part`.
-    fn encode_framed(&self, at: u64, height: u64, record: &[u8], part: &mut Vec<u8>) {
+    fn encode_framed(&self, at: u64, height: u64, record: &[u8], chunk: &mut Vec<u8>) {
         let frame = RecordFrame::of(at, height, record);
-        let end = part.len() as u64 + framed_size(record);
-        part.extend_from_slice(&frame.bytes(&self.hasher));
-        part.extend_from_slice(record);
-        part.resize(usize::try_from(end).unwrap_or(part.len()), 0);
+        let end = chunk.len() as u64 + framed_size(record);
+        chunk.extend_from_slice(&frame.bytes(&self.hasher));
+        chunk.extend_from_slice(record);
+        chunk.resize(usize::try_from(end).unwrap_or(chunk.len()), 0);
     }
 
     /// Overwrites the bytes at a position with a block, and syncs them.
     pub(super) fn replace(&self, at: u64, height: u64, record: &[u8]) -> io::Result<()> {
-        let mut part = Vec::new();
-        self.encode_framed(at, height, record, &mut part);
-        self.file.write(at, &part)?;
+        let mut chunk = Vec::new();
+        self.encode_framed(at, height, record, &mut chunk);
+        self.file.write(at, &chunk)?;
         self.sync()
     }
 

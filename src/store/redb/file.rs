@@ -279,11 +279,11 @@ impl StorageBackend for LockedFile {
     }
 
     fn write(&self, offset: u64, data: &[u8]) -> Result<(), BackendError> {
-        let parts = data.chunks(LOW_PRIORITY_PORTION_BYTES);
-        for (part, offset) in parts.zip((offset..).step_by(LOW_PRIORITY_PORTION_BYTES)) {
-            self.file.write(offset, part)?;
+        let chunks = data.chunks(LOW_PRIORITY_PORTION_BYTES);
+        for (chunk, offset) in chunks.zip((offset..).step_by(LOW_PRIORITY_PORTION_BYTES)) {
+            self.file.write(offset, chunk)?;
             let mut unsynced = self.unsynced();
-            unsynced.add(offset, part.len());
+            unsynced.add(offset, chunk.len());
             let needs_sync = unsynced.bytes >= self.priority.portion_bytes();
             drop(unsynced);
             if needs_sync {

@@ -23,20 +23,20 @@ pub(super) enum KeyedHasher {
 }
 
 impl KeyedHasher {
-    pub(super) fn hash(&self, parts: [&[u8]; 3]) -> [u8; 32] {
+    pub(super) fn hash(&self, chunks: [&[u8]; 3]) -> [u8; 32] {
         match self {
             Self::Blake3(key) => {
                 let mut hasher = blake3::Hasher::new_keyed(key.as_bytes());
-                for part in parts {
-                    hasher.update(part);
+                for chunk in chunks {
+                    hasher.update(chunk);
                 }
                 hasher.finalize().into()
             }
             Self::Highway(key) => {
                 let (words, _) = key.as_bytes().as_chunks();
                 let mut hasher = HighwayHasher::new(Key(std::array::from_fn(|word| u64::from_le_bytes(words[word]))));
-                for part in parts {
-                    hasher.append(part);
+                for chunk in chunks {
+                    hasher.append(chunk);
                 }
                 let mut hash = [0; 32];
                 let words = hasher.finalize256().map(u64::to_le_bytes);
@@ -59,8 +59,8 @@ impl RecordMark {
     /// Creates the mark of a record, or its seal if `content` is `None`.
     pub(super) fn of(hasher: &KeyedHasher, number: u64, content: Option<&[u8]>) -> Self {
         let length = content.map_or(SEAL, |content| content.len() as u64);
-        let parts = [&number.to_le_bytes()[..], &length.to_le_bytes(), content.unwrap_or_default()];
-        Self { hash: hasher.hash(parts), number, length }
+        let chunks = [&number.to_le_bytes()[..], &length.to_le_bytes(), content.unwrap_or_default()];
+        Self { hash: hasher.hash(chunks), number, length }
     }
 
     /// Reads the beginning of a page as a mark. The caller must check the hash.

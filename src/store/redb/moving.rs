@@ -1,6 +1,6 @@
 //! Moves the blocks of a store of version 0.1.0 from the database into the blocks file.
 //!
-//! The blocks move in parts, in the order of their heights, while the store is idle. Each part is synced in the blocks
+//! The blocks move in chunks, in the order of their heights, while the store is idle. Each chunk is synced in the blocks
 //! file first. Then one commit removes it from the database and stores the new length of the file.
 
 use tracing::{info, warn};
@@ -10,7 +10,7 @@ use crate::store::record::BlocksFileEnd;
 use crate::store::{StoreError, Stream};
 
 /// Bytes of blocks that move at once. The last block can exceed this limit.
-const PART_BYTES: usize = 1 << 20;
+const CHUNK_BYTES: usize = 1 << 20;
 
 impl RedbStore {
     /// Moves a part of the blocks. Returns true if more are left. Compacts the database after the last part.
@@ -23,22 +23,22 @@ impl RedbStore {
 
         let file = blocks.file()?;
         let state = &self.state;
-        let (settled, part) = self.database.run(StoreError::Unread, |open| {
+        let (settled, chunk) = self.database.run(StoreError::Unread, |open| {
             let snapshot = open.snapshot()?;
-            let mut part = Vec::new();
+            let mut chunk = Vec::new();
             let mut bytes = 0;
             let settled = snapshot.blocks_file_end()?;
             snapshot.records(Stream::Chain, settled.height + 1, u64::MAX, |id, record| {
                 bytes += record.len();
-                part.push((id, record.to_vec()));
-                bytes <= PART_BYTES
+                chunk.push((id, record.to_vec()));
+                bytes <= CHUNK_BYTES
             })?;
-            Ok((settled, part))
+            Ok((settled, chunk))
         })?;
 
         // Append outside of `run`: an error of the blocks file would close the database, and opening it again reads
         // the whole chain.
-        let appended = file.append(settled, part.iter().map(|(id, record)| (*id, record.as_slice())));
+        let appended = file.append(settled, chunk.iter().map(|(id, record)| (*id, record.as_slice())));
         // The database gives up the blocks only after the file has synced them, so a crash loses none.
         let moved = appended.and_then(|appended| {
             self.database.run(StoreError::NotWritten, |open| {

@@ -10,7 +10,7 @@ use crate::store::StoreError;
 const BUDGET_BYTES: usize = 8 << 20;
 
 /// Bytes to read before the next waiting call is executed. The last block can exceed this limit.
-const PART_BYTES: usize = 256 << 10;
+const CHUNK_BYTES: usize = 256 << 10;
 
 /// Epoch checks between two passes through the file: ten minutes.
 const PAUSE_CHECKS: u32 = 300;
@@ -52,7 +52,7 @@ impl RedbStore {
         let read = blocks.read(&settled, scrub.last + 1, u64::MAX, |height, record| {
             scrub.last = height;
             bytes += record.len();
-            bytes < PART_BYTES
+            bytes < CHUNK_BYTES
         });
         scrub.budget = scrub.budget.saturating_sub(bytes);
 
@@ -62,7 +62,7 @@ impl RedbStore {
             Err(StoreError::Corrupt { .. } | StoreError::NewerFormat { .. }) => {
                 scrub.last += 1;
                 // Also count the bytes that were read in search of the block.
-                scrub.budget = scrub.budget.saturating_sub(PART_BYTES);
+                scrub.budget = scrub.budget.saturating_sub(CHUNK_BYTES);
             }
             // The disk cannot be read at the moment.
             Err(_) => scrub.budget = 0,

@@ -7,7 +7,7 @@
 use std::path::{Path, PathBuf};
 
 use super::address::{RedisAddress, RedisPlace};
-use super::files::{LOG, LOG_PARTS, SNAPSHOT, ServerFiles};
+use super::files::{LOG, LOG_FOLDER, SNAPSHOT, ServerFiles};
 use super::info::Info;
 use crate::store::UnsafeSetting;
 use crate::types::NodeId;
@@ -35,7 +35,7 @@ pub(super) enum UnloadedFile {
     /// A log in a single file.
     Log,
     /// A log in several files.
-    LogParts,
+    LogFolder,
 }
 
 /// A server, and what the advice for it depends on.
@@ -138,10 +138,10 @@ impl RedisServer<'_> {
         let found = files.path(unloaded);
         let move_aside = |path: &Path| format!("mv {} {}", quoted_path(path), quoted_path(unused_path(path, "old")));
         let stop = format!("{} SHUTDOWN NOSAVE", self.cli());
-        let used = if self.info.has_log_in_parts() { &files.log_parts } else { &files.log };
+        let used = if self.info.has_log_folder() { &files.log_folder } else { &files.log };
         let recovery = match unloaded {
             _ if self.info.holds_keys() => self.load_in_new_server(node, unloaded, files),
-            UnloadedFile::LogParts if !self.info.has_log_in_parts() => {
+            UnloadedFile::LogFolder if !self.info.has_log_folder() => {
                 format!(
                     "stop this server (`{stop}`), which is too old to read its log, and start Redis 7 or newer in its \
                      place"
@@ -156,7 +156,7 @@ impl RedisServer<'_> {
                 let take = format!("mv {} {}", quoted_path(&copy), quoted_path(&files.log));
                 steps(&[keep, stop, move_aside(used), take, self.start_command()])
             }
-            UnloadedFile::Log | UnloadedFile::LogParts => steps(&[stop, move_aside(used), self.start_command()]),
+            UnloadedFile::Log | UnloadedFile::LogFolder => steps(&[stop, move_aside(used), self.start_command()]),
         };
         format!("to recover it, {recovery}. Only if you want to start a new store instead: `{}`", move_aside(found))
     }
@@ -164,7 +164,7 @@ impl RedisServer<'_> {
     /// Returns the commands that load the files in another server, because this one already has data.
     fn load_in_new_server(&self, node: NodeId, unloaded: UnloadedFile, files: &ServerFiles) -> String {
         let directory = unused_path(&files.directory.join(node.as_str()), "redis");
-        let read = if unloaded == UnloadedFile::LogParts { &files.log_parts } else { &files.log };
+        let read = if unloaded == UnloadedFile::LogFolder { &files.log_folder } else { &files.log };
         let copy = directory.join(read.file_name().unwrap_or_default());
         let port = self.info.get("tcp_port").parse().unwrap_or(6379_u16).saturating_add(1);
         let commands = [
@@ -177,7 +177,7 @@ impl RedisServer<'_> {
             ),
         ];
         let store = format!("redis://127.0.0.1:{port}/{}", self.address.database);
-        let needs_upgrade = unloaded == UnloadedFile::LogParts && !self.info.has_log_in_parts();
+        let needs_upgrade = unloaded == UnloadedFile::LogFolder && !self.info.has_log_folder();
         let upgrade = if needs_upgrade { "install Redis 7 or newer, which has written this log, then " } else { "" };
         format!("{upgrade}{}, and start the node with --store {store}", steps(&commands))
     }
@@ -199,7 +199,7 @@ impl RedisServer<'_> {
     fn look_for_log(&self) -> String {
         let hint = self.files.as_ref().map_or_else(
             || "`appendonlydir` or `appendonly.aof` in its directory".to_owned(),
-            |files| format!("`ls -d {} {}`", quoted_path(&files.log_parts), quoted_path(&files.log)),
+            |files| format!("`ls -d {} {}`", quoted_path(&files.log_folder), quoted_path(&files.log)),
         );
         format!(
             "check on the server's machine for a log that it did not read ({hint}), because CONFIG SET would replace \
@@ -255,7 +255,7 @@ fn file_name_options(files: &ServerFiles) -> String {
     let names = [
         ("dbfilename", &files.snapshot, SNAPSHOT),
         ("appendfilename", &files.log, LOG),
-        ("appenddirname", &files.log_parts, LOG_PARTS),
+        ("appenddirname", &files.log_folder, LOG_FOLDER),
     ];
     let name = |path: &Path| quoted(path.file_name().unwrap_or_default().display());
     let others = names.into_iter().filter(|(_, path, default)| !path.ends_with(default));

@@ -23,9 +23,9 @@ use crate::types::{Epoch, Height, NodeId};
 const FORGET_SCRIPT: &str = include_str!("forget.lua");
 
 /// Bytes of blocks that move at once. The last block can exceed this limit.
-const PART_BYTES: usize = 1 << 20;
+const CHUNK_BYTES: usize = 1 << 20;
 /// Largest number of blocks that move at once.
-const PART_BLOCKS: u64 = 1_024;
+const CHUNK_BLOCKS: u64 = 1_024;
 
 /// A Redis store, with or without an archive.
 pub struct ArchivedRedis {
@@ -295,8 +295,8 @@ impl Store for ArchivedRedis {
         }
 
         self.check_gap(1, first)?;
-        let last = self.last_movable.min(first.saturating_add(PART_BLOCKS - 1));
-        let blocks = self.redis.read(Stream::Chain, first, last, PART_BYTES)?;
+        let last = self.last_movable.min(first.saturating_add(CHUNK_BLOCKS - 1));
+        let blocks = self.redis.read(Stream::Chain, first, last, CHUNK_BYTES)?;
         let missing = (first..).zip(&blocks).find(|(expected, (id, _))| id != expected).map(|(expected, _)| expected);
         if let Some(missing) = missing.or(blocks.is_empty().then_some(first)) {
             return Err(StoreError::missing(Stream::Chain.key(missing)));

@@ -23,7 +23,7 @@ pub(super) type StoreProgress = (u64, u64);
 /// Default names of a server's files.
 pub(super) const SNAPSHOT: &str = "dump.rdb";
 pub(super) const LOG: &str = "appendonly.aof";
-pub(super) const LOG_PARTS: &str = "appendonlydir";
+pub(super) const LOG_FOLDER: &str = "appendonlydir";
 
 const KEY: &[u8] = b"SERVER-PAXOS-";
 const SELECT: &[u8] = b"SELECT\r\n$";
@@ -39,7 +39,7 @@ pub(super) struct ServerFiles {
     /// The log of Redis up to 6.2. Redis 7 loads this file if there is no other log.
     pub(super) log: PathBuf,
     /// The directory of the log since Redis 7.
-    pub(super) log_parts: PathBuf,
+    pub(super) log_folder: PathBuf,
 }
 
 impl ServerFiles {
@@ -47,7 +47,7 @@ impl ServerFiles {
         match unloaded {
             UnloadedFile::Snapshot => &self.snapshot,
             UnloadedFile::Log => &self.log,
-            UnloadedFile::LogParts => &self.log_parts,
+            UnloadedFile::LogFolder => &self.log_folder,
         }
     }
 }

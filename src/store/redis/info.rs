@@ -8,7 +8,7 @@ use crate::store::{StoreError, UnsafeSetting};
 /// The first version whose `XTRIM` supports `MINID`, which trims need.
 const VERSION_MIN: (u64, u64) = (6, 2);
 /// The first version with a log in several files, and with separate statistics for `CONFIG SET`.
-const LOG_IN_PARTS: (u64, u64) = (7, 0);
+const LOG_FOLDER_SINCE: (u64, u64) = (7, 0);
 /// The first version with `WAITAOF`. All versions of Valkey report at least this one.
 const WAITS_FOR_REPLICAS: (u64, u64) = (7, 2);
 
@@ -25,13 +25,13 @@ impl<'a> Info<'a> {
     }
 
     fn version(&self) -> (u64, u64) {
-        let mut parts = self.get("redis_version").split('.').map(|part| part.parse().unwrap_or(0));
-        (parts.next().unwrap_or(0), parts.next().unwrap_or(0))
+        let mut numbers = self.get("redis_version").split('.').map(|text| text.parse().unwrap_or(0));
+        (numbers.next().unwrap_or(0), numbers.next().unwrap_or(0))
     }
 
     /// Returns true if the server's log consists of several files in a directory.
-    pub(super) fn has_log_in_parts(&self) -> bool {
-        self.version() >= LOG_IN_PARTS
+    pub(super) fn has_log_folder(&self) -> bool {
+        self.version() >= LOG_FOLDER_SINCE
     }
 
     /// Returns true if a node can wait for this server's replicas.
@@ -72,8 +72,8 @@ impl<'a> Info<'a> {
     pub(super) fn calls(&self, command: &str) -> u64 {
         let statistics = self.0.get(format!("cmdstat_{command}").as_str()).copied().unwrap_or_default();
         let number = |name: &str| {
-            let parts = statistics.split(',').filter_map(|part| part.split_once('='));
-            parts.filter(|(found, _)| *found == name).find_map(|(_, number)| number.parse::<u64>().ok()).unwrap_or(0)
+            let pairs = statistics.split(',').filter_map(|pair| pair.split_once('='));
+            pairs.filter(|(found, _)| *found == name).find_map(|(_, number)| number.parse::<u64>().ok()).unwrap_or(0)
         };
         number("calls").saturating_sub(number("failed_calls"))
     }
@@ -81,7 +81,7 @@ impl<'a> Info<'a> {
     /// Returns how often settings were changed and statistics were reset. `None` for Redis 6.2, which does not count
     /// this.
     pub(super) fn settings_changed(&self) -> Option<(u64, u64)> {
-        self.has_log_in_parts().then(|| (self.calls("config|set"), self.calls("config|resetstat")))
+        self.has_log_folder().then(|| (self.calls("config|set"), self.calls("config|resetstat")))
     }
 
     /// Returns how often the server was told to follow another one, or to stop that.

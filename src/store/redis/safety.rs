@@ -14,7 +14,7 @@ use super::address::RedisAddress;
 use super::advice::{OldLog, RedisServer, UnloadedFile};
 use super::connection::{RedisConnection, TRANSIENT_CODES, code, connection_error, error_text};
 use super::failover::Watchers;
-use super::files::{LOG, LOG_PARTS, SNAPSHOT, ServerFiles, StoreProgress, are_files_local, stores_in};
+use super::files::{LOG, LOG_FOLDER, SNAPSHOT, ServerFiles, StoreProgress, are_files_local, stores_in};
 use super::info::Info;
 use crate::store::record::{self, Kind};
 use crate::store::{Head, StoreError, UnsafeSetting, field};
@@ -151,13 +151,13 @@ impl RedisConnection {
         }
 
         // Another node may already have started the rewrite, or the server may have another background task.
-        let output = self.wait_for_info(address, |info| info.is_rewriting() && !info.has_log_in_parts())?;
+        let output = self.wait_for_info(address, |info| info.is_rewriting() && !info.has_log_folder())?;
         let info = Info::parse(&output);
         if info.will_rewrite() {
             let what = "it must finish another background write before it rewrites its append-only file";
             return Err(not_ready_error(address, what, &info));
         }
-        if info.is_rewriting() && !info.has_log_in_parts() {
+        if info.is_rewriting() && !info.has_log_folder() {
             return Err(not_ready_error(address, "it is rewriting its append-only file", &info));
         }
 
@@ -281,7 +281,7 @@ impl RedisConnection {
             snapshot: directory.join(name("dbfilename", SNAPSHOT)),
             log: directory.join(name("appendfilename", LOG)),
             // Redis 6.2 has no such directory, and does not load it.
-            log_parts: directory.join(name("appenddirname", LOG_PARTS)),
+            log_folder: directory.join(name("appenddirname", LOG_FOLDER)),
             directory,
         };
         let files = Some(files).filter(|files| files.directory.is_absolute());
@@ -296,12 +296,12 @@ impl RedisConnection {
         }
 
         let database = server.address.database;
-        let logs = [&files.log, &files.log_parts].map(|path| stores_in(path, database));
-        let [Ok(log), Ok(parts)] = logs else { return OldLog::Unreadable };
+        let logs = [&files.log, &files.log_folder].map(|path| stores_in(path, database));
+        let [Ok(log), Ok(folder)] = logs else { return OldLog::Unreadable };
         if self.select(database).is_err() {
             return OldLog::Unreadable;
         }
-        for (node, progress) in log.into_iter().chain(parts) {
+        for (node, progress) in log.into_iter().chain(folder) {
             match self.store_progress(node) {
                 // If the log shows no numbers, it was rewritten after the last write. Then the log is probably newer.
                 Ok(Some(held)) if progress != StoreProgress::default() && held >= progress => {}
@@ -341,10 +341,10 @@ impl RedisConnection {
             }
         };
 
-        let unloaded = match (info.has_log(), info.has_log_in_parts()) {
+        let unloaded = match (info.has_log(), info.has_log_folder()) {
             (true, true) => [UnloadedFile::Log, UnloadedFile::Snapshot],
-            (true, false) => [UnloadedFile::LogParts, UnloadedFile::Snapshot],
-            (false, _) => [UnloadedFile::LogParts, UnloadedFile::Log],
+            (true, false) => [UnloadedFile::LogFolder, UnloadedFile::Snapshot],
+            (false, _) => [UnloadedFile::LogFolder, UnloadedFile::Log],
         };
         let mut has_unreadable_file = false;
         for kind in unloaded {

@@ -127,8 +127,8 @@ fn split(account: &AccountId) -> (&[u8; START_BYTES], &[Word]) {
 
 /// Returns true if a part of a name has no padding.
 #[inline]
-fn is_full(part: &[u8]) -> bool {
-    part.last() != Some(&0)
+fn is_full(chunk: &[u8]) -> bool {
+    chunk.last() != Some(&0)
 }
 
 /// Returns the words of one name's rest, which is at the beginning of `words`.
@@ -145,7 +145,7 @@ mod tests {
     #[test]
     fn names_of_all_lengths_are_unpacked_matched_and_ordered_like_accounts() {
         let names = (1..=PART_NAME_BYTES_MAX).flat_map(|length| ["a", "b"].map(|end| "a".repeat(length - 1) + end));
-        let at_homes = |name: String| ["B", "A"].map(|home| AccountId::of_parts(&[&name], home.parse().unwrap()));
+        let at_homes = |name: String| ["B", "A"].map(|home| AccountId::of_texts(&[&name], home.parse().unwrap()));
         let accounts: Vec<_> = names.flat_map(at_homes).flatten().collect();
         assert_eq!(accounts.len(), 4 * PART_NAME_BYTES_MAX);
         let mut packer = NamePacker::default();

@@ -62,13 +62,13 @@ impl<const N: usize> std::hash::Hash for Name<N> {
     #[inline]
     fn hash<H: std::hash::Hasher>(&self, state: &mut H) {
         // Numbers are quicker to hash than a slice.
-        let (start, rest) = self.parts();
-        for part in start {
-            state.write_u128(u128::from_le_bytes(*part));
+        let (start, rest) = self.chunks();
+        for chunk in start {
+            state.write_u128(u128::from_le_bytes(*chunk));
         }
         if self.is_long() {
-            for part in rest {
-                state.write_u128(u128::from_le_bytes(*part));
+            for chunk in rest {
+                state.write_u128(u128::from_le_bytes(*chunk));
             }
         }
     }
@@ -105,7 +105,7 @@ impl<const N: usize> Name<N> {
 
     /// Returns the first [`START_BYTES`] and the rest, in parts of 16 bytes.
     #[inline]
-    fn parts(&self) -> (&[[u8; 16]], &[[u8; 16]]) {
+    fn chunks(&self) -> (&[[u8; 16]], &[[u8; 16]]) {
         self.0.as_chunks().0.split_at(N.min(START_BYTES) / 16)
     }
 
@@ -130,10 +130,10 @@ impl<const N: usize> Name<N> {
     #[inline]
     pub(super) fn len(&self) -> usize {
         // In a little-endian number, the padding is the leading zeros.
-        let length = |parts: &[[u8; 16]]| -> usize {
-            parts.iter().map(|part| 16 - u128::from_le_bytes(*part).leading_zeros() as usize / 8).sum()
+        let length = |chunks: &[[u8; 16]]| -> usize {
+            chunks.iter().map(|chunk| 16 - u128::from_le_bytes(*chunk).leading_zeros() as usize / 8).sum()
         };
-        let (start, rest) = self.parts();
+        let (start, rest) = self.chunks();
         if self.0.get(16).is_none_or(|byte| *byte == 0) {
             return length(&start[..1]);
         }
@@ -161,6 +161,6 @@ fn padded_to_16_bytes(bytes: &[u8]) -> u128 {
     } else if let (Some(first), Some(last)) = (bytes.first_chunk::<4>(), bytes.last_chunk::<4>()) {
         joined(u32::from_le_bytes(*first).into(), u32::from_le_bytes(*last).into(), 4)
     } else {
-        bytes.iter().rev().fold(0, |part: u64, byte| part << 8 | u64::from(*byte)).into()
+        bytes.iter().rev().fold(0, |chunk: u64, byte| chunk << 8 | u64::from(*byte)).into()
     }
 }

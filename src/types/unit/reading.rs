@@ -7,7 +7,7 @@
 use super::{DECIMALS_MAX, NAME_MAX, Unit};
 use crate::types::amount::{Amount, AmountError};
 use crate::types::currency::{decimals_of, has_sign, is_any_sign, is_currency, usual_mark};
-use crate::types::number::{DecimalMark, normalize, number_in, parts_in, split_decimals};
+use crate::types::number::{DecimalMark, minor_units_in, normalize, number_in, split_decimals};
 
 /// Why a text is not an amount in a unit.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -165,7 +165,7 @@ impl Unit {
         // At most one of the texts around the number may be a word that is no currency: `Flat 3 left` is no amount.
         let has_one_word = names_around(&text).filter(|name| !is_currency(name)).count() <= 1;
         let fits = |(whole, decimals): (String, &str)| {
-            (0..=DECIMALS_MAX).any(|width| parts_in(&whole, decimals, width.into()).is_some())
+            (0..=DECIMALS_MAX).any(|width| minor_units_in(&whole, decimals, width.into()).is_some())
         };
         split_decimals(number_in(&text)).is_some_and(fits) && names_around(&text).all(is_name) && has_one_word
     }
@@ -233,9 +233,9 @@ impl Unit {
         let too_precise =
             || SumError::TooPrecise { text: shown(text), unit: self.name().to_owned(), decimals: self.decimals };
         let too_large = || SumError::Amount(AmountError::TooLarge(shown(text)));
-        let parts = parts_in(whole, decimals, self.decimals.into()).ok_or_else(too_precise)?;
+        let minor_units = minor_units_in(whole, decimals, self.decimals.into()).ok_or_else(too_precise)?;
         let units: u64 = whole.parse().map_err(|_| too_large())?;
-        let sum = units.checked_mul(self.parts()).and_then(|sum| sum.checked_add(parts)).map(Amount::new);
+        let sum = units.checked_mul(self.scale()).and_then(|sum| sum.checked_add(minor_units)).map(Amount::new);
         // 0 means the same in every unit.
         if counts_units || !decimals.is_empty() || self.decimals == 0 || units == 0 {
             return sum.ok_or_else(too_large);

@@ -71,6 +71,6 @@ pub(super) fn is_on_p521(der: &[u8]) -> bool {
     contains(der, &[0x06, 0x05, 0x2b, 0x81, 0x04, 0x00, 0x23])
 }
 
-fn contains(bytes: &[u8], part: &[u8]) -> bool {
-    memchr::memmem::find(bytes, part).is_some()
+fn contains(bytes: &[u8], needle: &[u8]) -> bool {
+    memchr::memmem::find(bytes, needle).is_some()
 }

@@ -354,7 +354,7 @@ fn referred() -> Referred {
 
 fn replies() -> Vec<Example> {
     let reply = |name, told| Example::frame(name, Reply::new(7, told));
-    let trace = |verdict| Found::of_parts(id('V'), account("A"), account("B"), Amount::new(60), verdict);
+    let trace = |verdict| Found::of_triplet(id('V'), account("A"), account("B"), Amount::new(60), verdict);
     let outcomes = vec![
         TransferOutcome::new(0, Answer::Approved(approval(Some(1)))),
         TransferOutcome::new(1, Answer::Refused(insufficient_funds())),

@@ -53,7 +53,7 @@ fn public_constants() -> BTreeMap<&'static str, String> {
         ("HomeLimits::ids_remembered_max", format_count(home.ids_remembered_max)),
         ("HomeLimits::block_bytes_max", format_count(home.block_bytes_max)),
         ("HomeLimits::checkpoint_entries", format_count(home.checkpoint_entries)),
-        ("HomeLimits::checkpoint_part_rows", format_count(home.checkpoint_part_rows)),
+        ("HomeLimits::checkpoint_piece_rows", format_count(home.checkpoint_piece_rows)),
         ("NODE_NAME_BYTES_MAX", format_count(NODE_NAME_BYTES_MAX)),
         ("ACCOUNT_NAME_BYTES_MAX", format_count(ACCOUNT_NAME_BYTES_MAX)),
         ("NODES_MAX", format_count(NODES_MAX)),

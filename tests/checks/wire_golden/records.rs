@@ -61,16 +61,17 @@ pub fn examples() -> Vec<Example> {
     let encode = |genesis: &Genesis| record::genesis("chain/0", genesis);
     examples.push(Example::stored("record.genesis.unit", "chain/0", Kind::Genesis, in_euros(), encode));
     let bank = bank_with_hold();
-    let parts = Checkpoint::parts(&bank, &Memory::new(100), &SettledAt::default(), (Seq(0), Height(0)), 100);
-    let encode = |part: &Checkpoint| record::checkpoint("state/1", part);
-    let part = Checkpoint::joined(parts).unwrap();
-    examples.push(Example::stored("record.checkpoint.hold", "state/1", Kind::Checkpoint, part, encode));
+    let pieces = Checkpoint::pieces(&bank, &Memory::new(100), &SettledAt::default(), (Seq(0), Height(0)), 100);
+    let encode = |piece: &Checkpoint| record::checkpoint("state/1", piece);
+    let piece = Checkpoint::joined(pieces).unwrap();
+    examples.push(Example::stored("record.checkpoint.hold", "state/1", Kind::Checkpoint, piece, encode));
     let encode = |genesis: &Genesis| record::genesis("chain/0", genesis);
     examples.push(Example::stored("record.genesis.points", "chain/0", Kind::Genesis, with_points(), encode));
     let bank = bank_with_seats();
-    let parts = Checkpoint::parts(&bank, &Memory::new(100), &SettledAt::default(), (Seq(0), Height(0)), 100);
-    let (part, encode) = (Checkpoint::joined(parts).unwrap(), |part: &Checkpoint| record::checkpoint("state/1", part));
-    examples.push(Example::stored("record.checkpoint.seats", "state/1", Kind::Checkpoint, part, encode));
+    let pieces = Checkpoint::pieces(&bank, &Memory::new(100), &SettledAt::default(), (Seq(0), Height(0)), 100);
+    let (piece, encode) =
+        (Checkpoint::joined(pieces).unwrap(), |piece: &Checkpoint| record::checkpoint("state/1", piece));
+    examples.push(Example::stored("record.checkpoint.seats", "state/1", Kind::Checkpoint, piece, encode));
     // Two kinds are used for two records each.
     let settled = BlocksFileEnd { height: 300, last: 70_000, end: 73_728 };
     examples.push(Example::record("record.settled", BlocksFileEnd::KEY, Kind::WalState, settled));
@@ -122,7 +123,7 @@ fn checkpoint() -> Checkpoint {
     }
     let last = bank.watermark(node("A"));
     let settled_at = SettledAt::from_iter([(last, Height(1))]);
-    Checkpoint::joined(Checkpoint::parts(&bank, &memory, &settled_at, settled_at.last_up_to(last), 100)).unwrap()
+    Checkpoint::joined(Checkpoint::pieces(&bank, &memory, &settled_at, settled_at.last_up_to(last), 100)).unwrap()
 }
 
 fn store() -> Hash {

@@ -121,7 +121,7 @@ fn r10_an_approval_matches_the_chain(record: &Record, request: &Request, approva
     let Approval { origin, seq, height } = *approval;
     match record.chain.entry(origin, seq) {
         Some((at, entry)) => {
-            let (from, to, amount) = entry.operation.parts();
+            let (from, to, amount) = entry.operation.triplet();
             let same = (entry.operation.id, from, to, amount) == (request.id, request.from, request.to, request.amount);
             ensure(
                 (same || record.exempt.destroyed.contains(&origin)) && height.is_none_or(|height| height == at),

@@ -150,7 +150,7 @@ impl Audit {
 
     /// E4, F2: nothing is swept or refilled before its time by the right clocks, and no period is paid twice.
     fn check_due(&mut self, entry: &Entry, time_ms: u64, details: &Details) {
-        let (from, to, amount) = entry.operation.parts();
+        let (from, to, amount) = entry.operation.triplet();
         // E9: a clock that is behind does not date these entries.
         let ahead_ms = if entry.origin == self.wrong_site { ERROR_MS.get().max(0) } else { 0 };
         let right_ms = time_ms.saturating_add_signed(-ahead_ms);
@@ -184,7 +184,7 @@ impl Audit {
 
     fn learn(&mut self, entry: &Entry, details: &Details, is_known_to_all: bool) {
         let account = entry.operation.account().whole();
-        let (_, payee, _) = entry.operation.parts();
+        let (_, payee, _) = entry.operation.triplet();
         self.passages.extend(details.successor.is_some().then_some(account));
         self.passages.extend((details.debt == Some(DebtMark::Advance)).then_some(payee.whole()));
         match details.schedule.as_deref() {

@@ -99,7 +99,7 @@ fn check(chain: &Chain, sales: &[Sale]) -> Counts {
     let blocks = (1..=chain.height().0).filter_map(|height| chain.block(Height(height)));
     for (entry, _, details) in blocks.flat_map(|block| block.entries()) {
         if let Some(reference) = details.and_then(|details| details.reference.as_deref()) {
-            by_reference.entry(reference.to_owned()).or_default().push(entry.operation.parts().2);
+            by_reference.entry(reference.to_owned()).or_default().push(entry.operation.triplet().2);
         }
     }
 

@@ -148,7 +148,7 @@ fn history_of(chain: &Chain, id: TransferId) -> (Vec<Option<u64>>, u64) {
     for (entry, time_ms, details) in blocks.flat_map(|block| block.entries()) {
         times.extend((entry.operation.id == id).then_some(time_ms));
         if details.is_some_and(|details| details.refund_of == Some(id)) {
-            refunded += entry.operation.parts().2.units();
+            refunded += entry.operation.triplet().2.units();
         }
     }
     (times, refunded)

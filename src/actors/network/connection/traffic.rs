@@ -21,7 +21,7 @@ use crate::paxos::{Message, Refused};
 use crate::types::NodeId;
 use crate::types::text::brief;
 use crate::wire::FrameError;
-use crate::wire::frame::{LENGTH_BYTES, frame_of, read_frame_in_parts};
+use crate::wire::frame::{LENGTH_BYTES, frame_of, read_frame_in_chunks};
 use crate::wire::socket::{ReadHalf, WriteHalf};
 
 /// The interval at which the link is informed that a long message is still arriving.
@@ -47,7 +47,7 @@ pub(super) async fn receive(
 
     let mut repeats = Repeats::default();
     loop {
-        let received = read_frame_in_parts(&mut from, &timing.message_limits(), &mut on_partial_frame).await;
+        let received = read_frame_in_chunks(&mut from, &timing.message_limits(), &mut on_partial_frame).await;
         let frames = match received.and_then(|bytes| Ok(repeats.expand(&bytes)?)) {
             Ok(frames) => frames,
             Err(error) => return error.into(),

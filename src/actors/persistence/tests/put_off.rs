@@ -76,7 +76,7 @@ async fn a_request_without_records_is_confirmed_without_a_write() {
 }
 
 #[actix_rt::test]
-async fn the_next_part_of_a_checkpoint_takes_along_what_can_wait() {
+async fn the_next_piece_of_a_checkpoint_takes_along_what_can_wait() {
     let fixture = Fixture::start();
     fixture.persist("C", 1, checkpoint(2));
     fixture.recorder.expect_nothing().await;

@@ -127,7 +127,7 @@ async fn readers_beyond_the_bound_are_turned_away() {
 }
 
 #[actix_rt::test]
-async fn checkpoint_parts_are_written_on_an_idle_node_and_readers_go_first() {
+async fn checkpoint_pieces_are_written_on_an_idle_node_and_readers_go_first() {
     let fixture = Fixture::start();
     fixture.persist("B", 1, checkpoint(3));
     fixture.recorder.expect_nothing().await;

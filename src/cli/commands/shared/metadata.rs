@@ -30,7 +30,7 @@ fn parse_pair(text: &str) -> Result<(String, String), &'static str> {
     let (key, value) = text.split_once('=').ok_or("write a key and its value, such as model=large")?;
 
     // Other tools take `model=large,team=7` for two pairs, and a wrong guess could never be corrected.
-    let is_pair = |part: &str| part.split_once('=').is_some_and(|(key, _)| Metadata::new([(key.trim(), "x")]).is_ok());
+    let is_pair = |item: &str| item.split_once('=').is_some_and(|(key, _)| Metadata::new([(key.trim(), "x")]).is_ok());
     if !value.starts_with(' ') && value.split(',').skip(1).any(is_pair) {
         return Err("repeat --metadata for each pair. If this is really one value, put a space in front of the value");
     }

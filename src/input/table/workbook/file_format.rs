@@ -71,7 +71,7 @@ impl FileFormat {
 
     fn of_zip(bytes: &[u8]) -> Result<Self, String> {
         let mut archive = Archive::open(bytes)?;
-        if let Some((_, format, advice)) = OTHER_ARCHIVES.iter().find(|(part, ..)| archive.has(part)) {
+        if let Some((_, format, advice)) = OTHER_ARCHIVES.iter().find(|(member, ..)| archive.has(member)) {
             return Err(other_format(format, advice));
         }
         if archive.has("encrypted-package") {
@@ -85,10 +85,10 @@ impl FileFormat {
         if !is_ods {
             return Ok(Self::Xlsx);
         }
-        if archive.part("META-INF/manifest.xml")?.contains("encryption-data") {
+        if archive.member("META-INF/manifest.xml")?.contains("encryption-data") {
             return Err(has_password());
         }
-        match archive.part("mimetype")?.contains("spreadsheet") {
+        match archive.member("mimetype")?.contains("spreadsheet") {
             true => Ok(Self::Ods),
             false => Err(other_format("an OpenDocument file that is not a spreadsheet", EXPORT_AGAIN)),
         }

@@ -80,7 +80,7 @@ fn in_plain_notation(formula: &str, sheet: &str) -> String {
     // OpenDocument writes `of:=[.B2:.B5]+[Sales.B2]`.
     if let Some((_, body)) = formula.split_once(":=") {
         formula = body.replace("[.", "[").replace(":.", ":");
-        let reference = |part: &str| if part.ends_with(']') { part.replace('.', "!") } else { part.to_owned() };
+        let reference = |piece: &str| if piece.ends_with(']') { piece.replace('.', "!") } else { piece.to_owned() };
         formula = formula.split_inclusive(['[', ']']).map(reference).collect();
     }
     if !formula.contains('!') {

@@ -36,7 +36,7 @@ enum Token {
     /// The number as it is.
     General,
     /// A letter of `ymdhs`, and how often it is repeated.
-    DatePart(char, usize),
+    DateField(char, usize),
     AmPm,
     Unsupported,
 }
@@ -72,7 +72,7 @@ impl NumberFormat {
         let number: f64 = digits.parse().ok()?;
         let tokens = &self.section_for(number)?.tokens;
         let is_unsupported = |token: &Token| {
-            matches!(token, Token::DatePart(..) | Token::AmPm | Token::Symbol('/') | Token::Unsupported)
+            matches!(token, Token::DateField(..) | Token::AmPm | Token::Symbol('/') | Token::Unsupported)
         };
         if tokens.iter().any(is_unsupported) {
             return None;
@@ -105,28 +105,28 @@ impl NumberFormat {
     /// Returns the text that a cell shows for a date, or `None` if this is not a format for dates.
     pub(super) fn show_date(&self, time: DateTime) -> Option<String> {
         let tokens = &self.sections.first()?.tokens;
-        let letter = |token: &Token| if let Token::DatePart(letter, _) = token { Some(*letter) } else { None };
+        let letter = |token: &Token| if let Token::DateField(letter, _) = token { Some(*letter) } else { None };
         tokens.iter().find_map(letter)?;
-        let part = |(index, token): (usize, &Token)| {
+        let field = |(index, token): (usize, &Token)| {
             // An m means minutes after hours and before seconds.
             let is_minute = tokens[..index].iter().rev().find_map(letter) == Some('h')
                 || tokens[index + 1..].iter().find_map(letter) == Some('s');
             let pattern = match *token {
                 Token::Literal(character) | Token::Symbol(character) => return character.to_string(),
-                Token::DatePart('y', ..=2) => "%y",
-                Token::DatePart('y', _) => "%Y",
-                Token::DatePart('m', ..=2) if is_minute => "%M",
-                Token::DatePart('m', count) => ["%-m", "%m", "%b", "%B"][count.min(4) - 1],
-                Token::DatePart('d', count) => ["%-d", "%d", "%a", "%A"][count.min(4) - 1],
-                Token::DatePart('h', _) if tokens.contains(&Token::AmPm) => "%-I",
-                Token::DatePart('h', count) => ["%-H", "%H"][count.min(2) - 1],
-                Token::DatePart(..) => "%S",
+                Token::DateField('y', ..=2) => "%y",
+                Token::DateField('y', _) => "%Y",
+                Token::DateField('m', ..=2) if is_minute => "%M",
+                Token::DateField('m', count) => ["%-m", "%m", "%b", "%B"][count.min(4) - 1],
+                Token::DateField('d', count) => ["%-d", "%d", "%a", "%A"][count.min(4) - 1],
+                Token::DateField('h', _) if tokens.contains(&Token::AmPm) => "%-I",
+                Token::DateField('h', count) => ["%-H", "%H"][count.min(2) - 1],
+                Token::DateField(..) => "%S",
                 Token::AmPm => "%p",
                 Token::General | Token::Unsupported => "",
             };
             time.strftime(pattern).to_string()
         };
-        Some(tokens.iter().enumerate().map(part).collect())
+        Some(tokens.iter().enumerate().map(field).collect())
     }
 }
 
@@ -141,10 +141,10 @@ impl Section {
             'a' if skip_word("m/pm") || skip_word("/p") => Token::AmPm,
             'e' if skip_word("+") || skip_word("-") => Token::Unsupported,
             // The year of an era.
-            'e' => Token::DatePart('y', 4),
+            'e' => Token::DateField('y', 4),
             letter @ ('y' | 'm' | 'd' | 'h' | 's') => {
                 let repeats = std::iter::from_fn(|| rest.next_if(|next| next.eq_ignore_ascii_case(&letter)));
-                Token::DatePart(letter, 1 + repeats.count())
+                Token::DateField(letter, 1 + repeats.count())
             }
             '0' | '#' | '?' | '.' | ',' | '%' | '/' | '@' => Token::Symbol(first),
             '"' => return self.tokens.extend(rest.take_while(|c| *c != '"').map(Token::Literal)),

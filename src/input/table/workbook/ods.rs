@@ -42,7 +42,7 @@ struct OdsContent {
 
 pub(super) fn read(bytes: &[u8], wanted: Option<&str>) -> Result<Sheet, String> {
     let mut content = OdsContent::default();
-    for_each_event(&Archive::open(bytes)?.part("content.xml")?, |event| content.read_event(event))?;
+    for_each_event(&Archive::open(bytes)?.member("content.xml")?, |event| content.read_event(event))?;
     chosen_sheet(&content.names, wanted, |index| Ok(std::mem::take(&mut content.sheets[index])))
 }
 

@@ -8,9 +8,9 @@ use super::*;
 use crate::input::account_sheet::AccountSheet;
 use crate::types::NodeId;
 
-fn zipped(parts: &[(&str, &str)]) -> Vec<u8> {
+fn zipped(members: &[(&str, &str)]) -> Vec<u8> {
     let mut zip = ZipWriter::new(Cursor::new(Vec::new()));
-    for (name, content) in parts {
+    for (name, content) in members {
         zip.start_file(*name, SimpleFileOptions::default().compression_method(CompressionMethod::Stored)).unwrap();
         zip.write_all(content.as_bytes()).unwrap();
     }

@@ -33,31 +33,31 @@ impl<'a> XlsxFile<'a> {
         let values = Xlsx::new(Cursor::new(bytes)).map_err(unreadable)?;
         let mut archive = Archive::open(bytes)?;
         let mut workbook = "xl/workbook.xml".to_owned();
-        for_each_element(&archive.part("_rels/.rels")?, |_, element| {
+        for_each_element(&archive.member("_rels/.rels")?, |_, element| {
             if attribute::<String>(element, "Type").is_some_and(|kind| kind.ends_with("/officeDocument")) {
                 workbook = target(element, "");
             }
         })?;
         let (folder, file_name) = workbook.split_at(workbook.rfind('/').map_or(0, |at| at + 1));
         let mut targets = BTreeMap::<String, _>::new();
-        for_each_element(&archive.part(&format!("{folder}_rels/{file_name}.rels"))?, |_, element| {
+        for_each_element(&archive.member(&format!("{folder}_rels/{file_name}.rels"))?, |_, element| {
             targets.extend(attribute(element, "Id").map(|id| (id, target(element, folder))));
         })?;
         let mut paths = BTreeMap::new();
-        for_each_element(&archive.part(&workbook)?, |name, element| {
+        for_each_element(&archive.member(&workbook)?, |name, element| {
             if name == "sheet" {
                 let path = attribute::<String>(element, "id").and_then(|id| targets.remove(&id));
                 paths.extend(attribute(element, "name").zip(path));
             }
         })?;
-        let styles = read_styles(&archive.part(&format!("{folder}styles.xml"))?)?;
+        let styles = read_styles(&archive.member(&format!("{folder}styles.xml"))?)?;
         Ok(Self { values, archive, paths, styles })
     }
 
     fn read_sheet(&mut self, name: &str) -> Result<Sheet, String> {
         let path = self.paths.get(name).ok_or_else(|| unreadable("a sheet is missing"))?;
         let mut sheet = Sheet::default();
-        let cell_styles = read_layout(&self.archive.part(path)?, &mut sheet)?;
+        let cell_styles = read_layout(&self.archive.member(path)?, &mut sheet)?;
         let mut shared_formulas = BTreeMap::new();
         let mut cells = self.values.worksheet_cells_reader(name).map_err(unreadable)?;
         while let Some(cell) = cells.next_cell_with_formula_metadata().map_err(unreadable)? {

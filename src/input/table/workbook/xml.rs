@@ -22,7 +22,7 @@ impl<'a> Archive<'a> {
     }
 
     /// Returns the text of a part, which is empty if the archive lacks it.
-    pub(super) fn part(&mut self, name: &str) -> Result<String, String> {
+    pub(super) fn member(&mut self, name: &str) -> Result<String, String> {
         let Some(index) = self.index_of(name) else { return Ok(String::new()) };
         let mut bytes = Vec::new();
         self.0.by_index(index).map_err(unreadable)?.take(BYTES_MAX).read_to_end(&mut bytes).map_err(unreadable)?;

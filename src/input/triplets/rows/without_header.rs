@@ -78,7 +78,7 @@ impl EarlierRows {
         let content = content.strip_prefix('(').and_then(|inner| inner.strip_suffix(')')).unwrap_or(content);
         for separator in [Separator::Blanks, Separator::of(content)] {
             let Ok(cells) = cells(content, separator, |_| false) else { continue };
-            let Some([from, to, amount]) = self.parts_of_transfer(without_margins(&cells)) else { continue };
+            let Some([from, to, amount]) = self.fields_of_transfer(without_margins(&cells)) else { continue };
             let cells = TransferCells { from, to, amount: &Cell::plain(amount), currency: "" };
             return cells.read(line, &self.options, &mut self.amounts).map(Some);
         }
@@ -86,7 +86,7 @@ impl EarlierRows {
     }
 
     /// Returns the payers, the payee and the amount, if a separator has split a text into these.
-    fn parts_of_transfer<'a>(&self, cells: &'a [Cell<'_>]) -> Option<[&'a str; 3]> {
+    fn fields_of_transfer<'a>(&self, cells: &'a [Cell<'_>]) -> Option<[&'a str; 3]> {
         let options = &self.options;
         let texts: Vec<&str> = cells.iter().map(|cell| &*cell.text).collect();
         let [from, to, amount] = match texts[..] {

@@ -51,7 +51,7 @@ impl Trial<'_> {
         if units.further().is_empty() {
             return None;
         }
-        operations.iter().map(Operation::parts).position(|(from, to, _)| !units.is_one_unit(from, to))
+        operations.iter().map(Operation::triplet).position(|(from, to, _)| !units.is_one_unit(from, to))
     }
 
     /// Names a unit, or creates money.

@@ -152,7 +152,7 @@ impl PackEvent {
     ) -> Option<Self> {
         let details = details?;
         let action = &operation.action;
-        let (from, to, amount) = action.parts();
+        let (from, to, amount) = action.triplet();
         let part = match details.schedule.as_deref()? {
             Schedule::Packs if matches!(action, Action::Open { .. }) && !from.is_remote_part() => from,
             Schedule::Load(_) if moves_between_accounts(action) => to,
@@ -182,7 +182,7 @@ impl PackEvent {
                 && !matches!(marked, Some(Self { mark: Some(PackMark::Load(_)), .. }))
                 && (bank.loads_of(part).is_some() || opened.contains(&part.whole()))
             {
-                let (_, _, amount) = entry.operation.parts();
+                let (_, _, amount) = entry.operation.triplet();
                 let mark = Some(PackMark::Load(End::Never));
                 events.push(Self { part, mark, amount, time_ms: time_ms.unwrap_or_default() });
             }

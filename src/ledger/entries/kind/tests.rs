@@ -103,7 +103,8 @@ fn every_entry_has_the_kind_of_the_first_row_that_fits() {
     for action in all_actions() {
         assert_eq!(EntryKind::of(&action, None), EntryKind::of(&action, Some(&Details::default())));
         for details in &all_details {
-            let fits = |row: &Vec<String>| is_action(&row[0], &action) && has_marks(&row[1], details, action.parts().2);
+            let fits =
+                |row: &Vec<String>| is_action(&row[0], &action) && has_marks(&row[1], details, action.triplet().2);
             let index = rows.iter().position(fits).unwrap();
             is_used[index] = true;
 

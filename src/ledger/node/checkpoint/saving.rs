@@ -1,6 +1,6 @@
 //! Copies the state of a home into the pieces of a checkpoint, some rows at a time.
 //!
-//! A checkpoint is stored in *pieces* (`parts`) with a limited number of rows, so that no write is long. A *row* is an
+//! A checkpoint is stored in *pieces* with a limited number of rows, so that no write is long. A *row* is an
 //! item in any of its lists, such as one balance or one hold.
 
 use super::{Checkpoint, CheckpointAt};
@@ -23,7 +23,7 @@ use crate::types::{AccountId, Amount, Height, Seq};
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Saving {
     /// The full pieces.
-    parts: Vec<Checkpoint>,
+    pieces: Vec<Checkpoint>,
     /// The piece that is being filled.
     current: Checkpoint,
     /// The number of rows in the current piece.
@@ -66,7 +66,7 @@ impl<V: Clone> CopiedTable<V> {
 }
 
 impl Saving {
-    /// Begins a checkpoint of this state. See [`Checkpoint::parts`].
+    /// Begins a checkpoint of this state. See [`Checkpoint::pieces`].
     ///
     /// The checkpoint lists the home's entries up to `tail_seq`. The blocks above the height `tail` hold later ones.
     pub(in crate::ledger) fn new(
@@ -107,7 +107,7 @@ impl Saving {
         };
 
         Self {
-            parts: Vec::new(),
+            pieces: Vec::new(),
             current: Checkpoint::empty(at),
             rows: 0,
             rows_max,
@@ -174,13 +174,13 @@ impl Saving {
         let mut walk = std::mem::take(&mut self.walk);
         let tail_seq = self.current.at.tail_seq;
         self.is_complete = memory.walk_approvals(bank.balances(), &mut walk, tail_seq, rows, |seq, operation, hold| {
-            let part = self.reserve_row();
-            part.approvals.push((seq, operation));
-            part.ended_holds.extend(hold.map(|hold| (seq, hold)));
+            let piece = self.reserve_row();
+            piece.approvals.push((seq, operation));
+            piece.ended_holds.extend(hold.map(|hold| (seq, hold)));
         });
         self.walk = walk;
         if self.is_complete {
-            self.end_part();
+            self.end_piece();
         }
     }
 
@@ -190,22 +190,22 @@ impl Saving {
     }
 
     /// Returns the full pieces that were not taken yet.
-    pub(in crate::ledger) fn take_parts(&mut self) -> Vec<Checkpoint> {
-        std::mem::take(&mut self.parts)
+    pub(in crate::ledger) fn take_pieces(&mut self) -> Vec<Checkpoint> {
+        std::mem::take(&mut self.pieces)
     }
 
     /// Counts one more row, and returns the piece to add it to. Begins a new piece if the current one is full.
     fn reserve_row(&mut self) -> &mut Checkpoint {
         if self.rows == self.rows_max {
-            self.end_part();
+            self.end_piece();
         }
         self.rows += 1;
         &mut self.current
     }
 
-    fn end_part(&mut self) {
+    fn end_piece(&mut self) {
         let next = Checkpoint::empty(self.current.at.clone());
-        self.parts.push(std::mem::replace(&mut self.current, next));
+        self.pieces.push(std::mem::replace(&mut self.current, next));
         self.rows = 0;
     }
 }

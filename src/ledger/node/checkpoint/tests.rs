@@ -38,7 +38,7 @@ fn state(genesis: &Genesis, blocks: u64) -> (Bank, Memory, SettledAt) {
 fn whole(genesis: &Genesis, blocks: u64, after: u64) -> Checkpoint {
     let (bank, memory, settled_at) = state(genesis, blocks);
     let tail = settled_at.last_up_to(Seq(after));
-    Checkpoint::joined(Checkpoint::parts(&bank, &memory, &settled_at, tail, 3)).unwrap()
+    Checkpoint::joined(Checkpoint::pieces(&bank, &memory, &settled_at, tail, 3)).unwrap()
 }
 
 #[test]
@@ -61,8 +61,8 @@ fn a_checkpoint_lists_an_opening_as_an_opening() {
     let (bank, mut memory, settled_at) = state(&genesis, 1);
     let opening = Operation { id: 9.into(), action: Action::Open { account: opened } };
     memory.approved(bank.balances(), &opening, Seq(3));
-    let parts = Checkpoint::parts(&bank, &memory, &settled_at, (Seq(3), Height(1)), 100);
-    assert!(parts[0].approvals.contains(&(Seq(3), opening)) && parts[0].approvals.contains(&(Seq(1), transfer(1))));
+    let pieces = Checkpoint::pieces(&bank, &memory, &settled_at, (Seq(3), Height(1)), 100);
+    assert!(pieces[0].approvals.contains(&(Seq(3), opening)) && pieces[0].approvals.contains(&(Seq(1), transfer(1))));
 }
 
 #[test]
@@ -76,17 +76,17 @@ fn tidy_removes_approvals_that_were_forgotten_after_the_checkpoint() {
 }
 
 #[test]
-fn a_large_checkpoint_has_bounded_parts_that_join_only_with_each_other() {
+fn a_large_checkpoint_has_bounded_pieces_that_join_only_with_each_other() {
     let genesis = genesis(27);
     let (bank, memory, settled_at) = state(&genesis, 2);
-    let parts = Checkpoint::parts(&bank, &memory, &settled_at, settled_at.last_up_to(Seq(4)), 10);
-    let rows = |part: &Checkpoint| part.balances.len() + part.approvals.len() + part.settled.len();
-    assert_eq!(parts.iter().map(rows).collect::<Vec<_>>(), [10, 10, 10, 3]);
-    let mut joined = Checkpoint::joined(parts.clone()).unwrap();
+    let pieces = Checkpoint::pieces(&bank, &memory, &settled_at, settled_at.last_up_to(Seq(4)), 10);
+    let rows = |piece: &Checkpoint| piece.balances.len() + piece.approvals.len() + piece.settled.len();
+    assert_eq!(pieces.iter().map(rows).collect::<Vec<_>>(), [10, 10, 10, 3]);
+    let mut joined = Checkpoint::joined(pieces.clone()).unwrap();
     assert_eq!(joined.bank(&genesis).unwrap(), bank);
     let other = whole(&genesis, 3, 0);
     assert!(joined.join(other).unwrap_err().contains("height 3, not 2"));
-    assert!(Checkpoint::joined(parts[1..].to_vec()).unwrap().bank(&genesis).is_err(), "without its beginning");
+    assert!(Checkpoint::joined(pieces[1..].to_vec()).unwrap().bank(&genesis).is_err(), "without its beginning");
 }
 
 #[test]

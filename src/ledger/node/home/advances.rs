@@ -170,7 +170,7 @@ impl Floats {
         mut choose_loan: impl FnMut(AccountId, Amount) -> Amount,
     ) -> Option<Funding> {
         let float = lender.float;
-        let payers = || bill.parts.iter().map(|part| part.request.from);
+        let payers = || bill.parts.iter().map(|share| share.request.from);
         let repaid = sum(payers().map(|payer| funds(payer).repaid.min(local.own_debts().between(payer, float))));
 
         let mut in_float = sum([local.spendable(float)?, repaid]);
@@ -195,7 +195,7 @@ impl Floats {
     /// Returns the only bill of an order, and the float that may lend to it. An order of several legs gets no advance.
     fn lender_for_order<'b, 'l>(&self, local: &LocalBank, bills: &'b [Bill<'l>]) -> Option<(&'b Bill<'l>, Lender)> {
         let [bill] = bills else { return None };
-        Some((bill, self.lender_for(local, bill.leg, bill.parts.iter().map(|part| part.request.from)).ok()?))
+        Some((bill, self.lender_for(local, bill.leg, bill.parts.iter().map(|share| share.request.from)).ok()?))
     }
 
     /// Returns the float that may advance money to these payers of a leg.
@@ -342,7 +342,7 @@ fn funds_elsewhere(local: &LocalBank, payer: AccountId, funds: LocalFunds) -> Am
 
 /// Returns the payers of a leg that are neither frozen, closed nor expired.
 pub(super) fn usable_payers(local: &LocalBank, leg: &Leg) -> impl Iterator<Item = AccountId> {
-    let payers = leg.payers().map(|part| part.request.from);
+    let payers = leg.payers().map(|share| share.request.from);
     payers.filter(move |payer| local.state_of(*payer).is_open() && !local.has_expired(*payer))
 }
 

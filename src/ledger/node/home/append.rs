@@ -49,7 +49,7 @@ impl Home {
     /// Appends an entry that no client has requested, and returns its id.
     pub(super) fn append_own(&mut self, step: &mut Step, entry: OwnEntry) -> TransferId {
         let operation = Operation { id: entry.id(&self.local, &self.clock), action: entry.action };
-        let (from, to, _) = operation.parts();
+        let (from, to, _) = operation.triplet();
         self.append_entry(step, &operation, entry.details.as_ref(), self.local.find_accounts(from, to));
         operation.id
     }

@@ -276,7 +276,7 @@ impl Home {
 
     /// Returns the earliest time that a new entry may have, whatever the clock of this home shows (E9).
     pub(super) fn earliest_date_ms(&self, operation: &Operation, details: &Details) -> u64 {
-        let (from, _, amount) = operation.parts();
+        let (from, _, amount) = operation.triplet();
         let is_rest = || self.local.bank.expiry_history().any(|rule| rule.rest_to == self.local.bank.whole_of(from));
         match details.refunded_payment(amount) {
             // The refund of a sweep must not be dated before the sweep, whose time is in its id. Otherwise a report for

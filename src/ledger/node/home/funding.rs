@@ -97,7 +97,7 @@ impl Home {
     /// This needs no block, so it also works while the heir is offline.
     pub(super) fn gather_inherited_funds(&mut self, step: &mut Step, order: &AdmittedOrder<'_>) {
         let mut prices = BTreeMap::new();
-        for (leg, Described { request, details, .. }) in order.parts() {
+        for (leg, Described { request, details, .. }) in order.shares() {
             // A list skips a frozen payer, whose money would only repay a thief's debt (A6). A pay-out takes it (L18).
             let may_pay = self.local.state_of(request.from).is_open() || order.legs[leg].price == Price::All;
             if !may_pay || self.local.has_expired(request.from) || details.ends_hold() {
@@ -309,7 +309,7 @@ impl Home {
 
         // Pending orders will get no more money here, so let their clients retry at another site.
         let mut step = Step::default();
-        let waiting = self.pending.numbers_with(|part| self.local.is_draining_payer(part.request.from));
+        let waiting = self.pending.numbers_with(|share| self.local.is_draining_payer(share.request.from));
         step.actions.reply_all(&self.pending.remove_all(waiting), &Answer::NotReady);
 
         // The money moves only when the collection ends, because the collection shows which sites are reachable.

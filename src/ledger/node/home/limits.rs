@@ -29,9 +29,9 @@ pub struct HomeLimits {
     /// Number of entries, of all nodes, that are settled between two checkpoints. Large checkpoints are written less
     /// often: after at least two entries per account and one per four remembered ids.
     pub checkpoint_entries: usize,
-    /// Number of accounts, remembered ids and blocks in one part of a checkpoint. Writes of clients wait for a part, so
+    /// Number of accounts, remembered ids and blocks in one piece of a checkpoint. Writes of clients wait for a piece, so
     /// it must be short.
-    pub checkpoint_part_rows: usize,
+    pub checkpoint_piece_rows: usize,
 }
 
 impl Default for HomeLimits {
@@ -46,7 +46,7 @@ impl Default for HomeLimits {
             // A larger block delays all other work of the node, and smaller blocks lower the throughput.
             settle_at_entries: Some(4_000),
             checkpoint_entries: 250_000,
-            checkpoint_part_rows: 4_096,
+            checkpoint_piece_rows: 4_096,
         }
     }
 }

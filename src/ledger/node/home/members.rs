@@ -244,7 +244,7 @@ impl Home {
             for entry in run.entries() {
                 let details = block.extras_of(self.local.me).details(entry.seq);
                 self.memory.settled(self.local.bank.balances(), (&entry.operation, details), entry.seq);
-                let (from, to, _) = entry.operation.parts();
+                let (from, to, _) = entry.operation.triplet();
                 for place in [self.local.own_place(from), self.local.own_place(to)].into_iter().flatten() {
                     self.local.book.set_spendable(place, *self.local.bank.balances().at(place));
                 }

@@ -139,7 +139,7 @@ impl Home {
         let AccountOrder { operation, wait, .. } = *order;
         let id = operation.id;
         let account = operation.account();
-        let (_, payee, _) = operation.parts();
+        let (_, payee, _) = operation.triplet();
 
         // Blocks accept a change only for an account that exists, so this site may have to open its part first (L9).
         let is_opening = matches!(operation.action, Action::Open { .. });
@@ -195,7 +195,7 @@ impl Home {
             return Some(Earlier::Undecided(Answer::Conflict));
         }
 
-        let (_, payee, _) = operation.parts();
+        let (_, payee, _) = operation.triplet();
         let accounts = self.local.find_accounts(account, payee);
         let owner = self.local.owner(account, accounts);
         let content = Content::new(&operation.action, None);
@@ -219,7 +219,7 @@ impl Home {
 
     /// Returns what became of the request for which the account has used the order's reference, if there is one (K1).
     fn recognize_account_reference(&self, order: &AccountOrder) -> Option<Earlier> {
-        let (account, _, amount) = order.operation.parts();
+        let (account, _, amount) = order.operation.triplet();
         let (_, content) = order.details.keys(amount).next()?;
         let reopens = order.state() == Some(AccountState::Open);
         if matches!(order.operation.action, Action::Open { .. }) && self.local.can_open(account) {

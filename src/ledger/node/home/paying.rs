@@ -99,7 +99,7 @@ impl<'a> AdmittedOrder<'a> {
     }
 
     /// Returns the requests of which a leg makes its entries.
-    pub(super) fn parts_of(&self, leg: usize) -> impl Iterator<Item = &Described> {
+    pub(super) fn shares_of(&self, leg: usize) -> impl Iterator<Item = &Described> {
         let (first, others) = match self.refunds.get(&leg) {
             Some(refunds) => (None, refunds.iter()),
             None => (Some(&self.legs[leg].payment), self.legs[leg].others.iter()),
@@ -108,8 +108,13 @@ impl<'a> AdmittedOrder<'a> {
     }
 
     /// Returns the requests of all legs, each with the position of its leg.
+    pub(super) fn shares(&self) -> impl Iterator<Item = (usize, &Described)> {
+        (0..self.legs.len()).flat_map(|leg| self.shares_of(leg).map(move |share| (leg, share)))
+    }
+
+    #[deprecated = "use `shares`"]
     pub(super) fn parts(&self) -> impl Iterator<Item = (usize, &Described)> {
-        (0..self.legs.len()).flat_map(|leg| self.parts_of(leg).map(move |part| (leg, part)))
+        self.shares()
     }
 
     /// Returns the order's request if the order is *simple*: it makes exactly one entry, whose amount is known.
@@ -124,7 +129,7 @@ impl<'a> AdmittedOrder<'a> {
 
     /// Returns true if the order refunds a sale of another shop (C6).
     pub(super) fn refunds_for_other_shop(&self) -> bool {
-        self.parts().any(|(_, part)| part.details.is_for_other_shop())
+        self.shares().any(|(_, share)| share.details.is_for_other_shop())
     }
 
     fn into_owned(self) -> AdmittedOrder<'static> {
@@ -269,7 +274,7 @@ impl Home {
 
     /// Checks what does not depend on balances or on earlier requests.
     fn check_order(&self, legs: &[Leg]) -> Result<(), Answer> {
-        let requests = || legs.iter().flat_map(Leg::parts).map(|part| &part.request);
+        let requests = || legs.iter().flat_map(Leg::shares).map(|share| &share.request);
         if let Some(foreign) = requests().find(|request| !self.local.is_home_of(request.from)) {
             return Err(self.not_home(foreign.from));
         }
@@ -299,7 +304,7 @@ impl Home {
 
     /// Returns why a leg is refused, whatever the state of the bank is.
     fn refusal_if_leg_malformed(leg: &Leg) -> Option<Refusal> {
-        leg.parts().find_map(|Described { request, details, .. }| {
+        leg.shares().find_map(|Described { request, details, .. }| {
             // If the leg may pay 0, check it with another amount, because `refusal_if_malformed` would object to 0.
             let amount = if leg.may_pay_nothing() { Amount::new(1) } else { request.amount };
             refusal_if_malformed(&Request { amount, ..*request }, Some(details))
@@ -327,12 +332,12 @@ impl Home {
 
         // This comes before any refusal, even that of a late order, because the pending attempt may still be approved.
         // It may also be refused, which frees its reference.
-        if legs.iter().flat_map(Leg::parts).any(|part| self.pending.reserved().has_reference_of(part)) {
+        if legs.iter().flat_map(Leg::shares).any(|share| self.pending.reserved().has_reference_of(share)) {
             return Err(Attempt::NotNow(Answer::Busy));
         }
 
         let is_late = |leg: &Leg| leg.payment.until <= self.clock.now();
-        let mut payers = legs.iter().flat_map(Leg::payers).map(|part| part.request.from);
+        let mut payers = legs.iter().flat_map(Leg::payers).map(|share| share.request.from);
         if legs.iter().any(is_late) && payers.any(|payer| self.local.is_draining_payer(payer)) {
             return Err(Attempt::NotNow(Answer::NotReady));
         }
@@ -361,7 +366,8 @@ impl Home {
                 return Err(Answer::Busy);
             }
 
-            let uses = order.parts().filter(|(_, part)| part.request.id == id && part.request.from == payer).count();
+            let uses =
+                order.shares().filter(|(_, share)| share.request.id == id && share.request.from == payer).count();
             if uses > 1 || self.memory.find_own(self.local.bank.balances(), (id, payer)).is_some() {
                 return Err(Answer::Conflict);
             }
@@ -448,8 +454,8 @@ fn has_duplicate_id_or_reference(legs: &[Leg]) -> bool {
     let mut ids = BTreeSet::new();
     let mut references = BTreeSet::new();
     legs.len() > 1
-        && legs.iter().flat_map(Leg::payers).any(|part| {
-            let Request { from, id, .. } = part.request;
-            !ids.insert((from, id)) || part.reference_key().is_some_and(|key| !references.insert((from, key)))
+        && legs.iter().flat_map(Leg::payers).any(|share| {
+            let Request { from, id, .. } = share.request;
+            !ids.insert((from, id)) || share.reference_key().is_some_and(|key| !references.insert((from, key)))
         })
 }

@@ -102,22 +102,22 @@ pub(super) struct Reserved {
 
 impl Reserved {
     /// Reserves the reference and the refunded amount of a request.
-    pub(super) fn reserve(&mut self, part: &Described) {
-        self.references.extend(part.reference_key().map(|reference| (part.request.from.whole(), reference.into())));
-        if let Some(key) = part.refund_key() {
+    pub(super) fn reserve(&mut self, share: &Described) {
+        self.references.extend(share.reference_key().map(|reference| (share.request.from.whole(), reference.into())));
+        if let Some(key) = share.refund_key() {
             let waiting = self.refunds.entry(key).or_default();
-            *waiting = sum([*waiting, part.request.amount]);
+            *waiting = sum([*waiting, share.request.amount]);
         }
     }
 
     /// Releases what a request has reserved.
-    pub(super) fn release(&mut self, part: &Described) {
-        if let Some(reference) = part.reference_key() {
-            self.references.remove(&(part.request.from.whole(), reference.into()));
+    pub(super) fn release(&mut self, share: &Described) {
+        if let Some(reference) = share.reference_key() {
+            self.references.remove(&(share.request.from.whole(), reference.into()));
         }
-        if let Some(key) = part.refund_key() {
-            let reserved = self.reserved_for_same_payment(part);
-            match reserved.checked_sub(part.request.amount).filter(|left| *left > Amount::ZERO) {
+        if let Some(key) = share.refund_key() {
+            let reserved = self.reserved_for_same_payment(share);
+            match reserved.checked_sub(share.request.amount).filter(|left| *left > Amount::ZERO) {
                 Some(left) => self.refunds.insert(key, left),
                 None => self.refunds.remove(&key),
             };
@@ -275,7 +275,7 @@ impl References {
     pub(super) fn check_details(&self, local: &LocalBank, leg: &Leg) -> Result<(), Answer> {
         let Described { request, details, past, .. } = &leg.payment;
         if let Some(until_ms) = details.until_ms {
-            let held = leg.parts().find_map(|part| local.open_hold((part.request.from, request.id)));
+            let held = leg.shares().find_map(|share| local.open_hold((share.request.from, request.id)));
             return if held.is_none_or(|held| held.until_ms == until_ms) { Ok(()) } else { Err(Answer::Conflict) };
         }
 
@@ -284,7 +284,7 @@ impl References {
             let mut recent = self.refunds_of(details.refunded_payee(request.from), payment);
             recent.any(|refund| refund.id == request.id) || past.paid.is_some_and(|paid| paid.by_this)
         };
-        match leg.parts().any(was_refunded_by_this) {
+        match leg.shares().any(was_refunded_by_this) {
             true => Ok(()),
             false if past.reached < self.since => Err(Answer::NotReady),
             false => Err(Answer::Conflict),

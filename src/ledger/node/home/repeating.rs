@@ -89,7 +89,7 @@ impl Repetitions {
     /// Returns true if these legs are a client's retry of a repeated order that is pending. The client must not join
     /// that order, whose refusal would not be final.
     pub(super) fn is_retry_of_repeated(&self, legs: &[Leg]) -> bool {
-        let mut requests = legs.iter().flat_map(Leg::parts).map(|part| &part.request);
+        let mut requests = legs.iter().flat_map(Leg::shares).map(|share| &share.request);
         !self.is_arriving && requests.any(|request| self.repeated_ms(request.from, request.id).is_some())
     }
 

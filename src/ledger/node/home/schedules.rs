@@ -109,7 +109,7 @@ pub(super) fn complete(
 /// Returns why the end or the refill of a completed order is refused.
 pub(super) fn grounds_against(local: &LocalBank, order: &AccountOrder) -> Option<Grounds> {
     let schedule = order.schedule()?;
-    let (part, payee, _) = order.operation.parts();
+    let (part, payee, _) = order.operation.triplet();
     let account = local.bank.whole_of(part);
     let because = |refusal| local.grounds(part, refusal).without_balance();
     let unknown = |account| because(Refusal::UnknownAccount { account });

@@ -134,8 +134,8 @@ pub(super) fn grounds_against_pay_out(local: &LocalBank, leg: &Leg) -> Option<Gr
         return None;
     }
 
-    let named = || leg.parts().flat_map(|part| [part.request.from, part.request.to]);
-    leg.payers().map(|part| part.request.from).find_map(|payer| {
+    let named = || leg.shares().flat_map(|share| [share.request.from, share.request.to]);
+    leg.payers().map(|share| share.request.from).find_map(|payer| {
         let successor = last_successor(local, payer).or_else(|| successor_of(local, payer))?;
         let is_named = named().any(|account| local.bank.whole_of(account) == successor);
         (!is_named).then(|| local.grounds(payer, Refusal::Replaced { successor }))
@@ -145,5 +145,5 @@ pub(super) fn grounds_against_pay_out(local: &LocalBank, leg: &Leg) -> Option<Gr
 /// Returns the accounts that the unsettled log has emptied, each with the account that replaces it.
 pub(super) fn unsettled_replacements(local: &LocalBank) -> Vec<(AccountId, AccountId)> {
     let entries = local.entries_with(&LogKey::Replacement);
-    entries.filter_map(|(operation, details)| Some((*details?.replaces.as_deref()?, operation.parts().1))).collect()
+    entries.filter_map(|(operation, details)| Some((*details?.replaces.as_deref()?, operation.triplet().1))).collect()
 }

@@ -65,7 +65,7 @@ impl Home {
     /// Repays with the money that the last entry has paid in or released.
     #[cold]
     pub(super) fn repay_after(&mut self, step: &mut Step, operation: &Operation, details: Option<&Details>) {
-        let (from, to, _) = operation.parts();
+        let (from, to, _) = operation.triplet();
         self.repayments.note_credit(&self.local, to);
 
         // Skip repayments, because the loop in `repay_debts` continues by itself. Skip advances, because the payment
@@ -172,7 +172,7 @@ impl Home {
         while self.local.has_room()
             && let Some(entry) = succession.next_transfer(&self.local, part, left, renewed_ms, self.clock.date_ms())
         {
-            let (.., amount) = entry.action.parts();
+            let (.., amount) = entry.action.triplet();
             left = left.saturating_sub(amount);
             self.append_own(step, entry);
         }

@@ -45,7 +45,7 @@ impl Approved {
 
     fn content(&self, account: AccountId, existing: &Existing) -> Content {
         // No approved transfer pays its own account, so the parts of an opening or a state change are unique.
-        Content::new(&Action::of_parts_without_hold(account, existing.name_at(self.to), self.amount), None)
+        Content::new(&Action::of_triplet_without_hold(account, existing.name_at(self.to), self.amount), None)
     }
 }
 

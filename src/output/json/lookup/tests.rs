@@ -26,7 +26,7 @@ fn lacks_money() -> Grounds {
 /// A payment of 5 to C.
 fn payment(from: &str, verdict: Verdict) -> Found {
     let (from, to, amount) = (account(from), account("C"), Amount::new(5));
-    Found::of_parts(ID.into(), from, to, amount, verdict)
+    Found::of_triplet(ID.into(), from, to, amount, verdict)
 }
 
 fn approved(site: &str) -> Verdict {
@@ -36,7 +36,7 @@ fn approved(site: &str) -> Verdict {
 /// An id that was cancelled before it was used.
 fn cancelled(from: &str) -> Found {
     let (from, amount) = (account(from), Amount::ZERO);
-    Found::of_parts(ID.into(), from, from, amount, refused_as(Refusal::Cancelled))
+    Found::of_triplet(ID.into(), from, from, amount, refused_as(Refusal::Cancelled))
 }
 
 fn outcome(found: Vec<Found>, silent: &[&str]) -> OutcomeJson {
@@ -106,7 +106,7 @@ fn an_approval_at_one_site_counts_more_than_refusals_at_others() {
 fn a_refused_opening_needs_no_other_site() {
     let (from, amount) = (account("alice@A"), Amount::ZERO);
     let reason = Grounds::new(Refusal::AccountExists { account: from }, Height(1));
-    let trace = Found::of_parts(ID.into(), from, from, amount, Verdict::Refused(reason));
+    let trace = Found::of_triplet(ID.into(), from, from, amount, Verdict::Refused(reason));
     assert_eq!(outcome(vec![trace], &["B"]).outcome, OutcomeCode::Refused);
 }
 

@@ -126,7 +126,7 @@ fn found() -> impl Strategy<Value = Found> {
         Just(Verdict::Pending),
     ];
     let request = (id(), account(), account(), amount());
-    (request, verdict).prop_map(|((id, from, to, amount), verdict)| Found::of_parts(id, from, to, amount, verdict))
+    (request, verdict).prop_map(|((id, from, to, amount), verdict)| Found::of_triplet(id, from, to, amount, verdict))
 }
 
 fn homes() -> impl Strategy<Value = BTreeMap<NodeId, Option<String>>> {

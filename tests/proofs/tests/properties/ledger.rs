@@ -132,7 +132,7 @@ impl Reference {
 
     /// Returns the answer to an operation whose id is already decided.
     fn earlier_answer(&self, operation: &Operation) -> Option<Answer> {
-        let (from, to, amount) = operation.parts();
+        let (from, to, amount) = operation.triplet();
         if let Some((content, grounds)) = self.refused.get(&(operation.id, from)) {
             let same = *content == (to, amount);
             return Some(if same { Answer::Refused(grounds.clone()) } else { Answer::Conflict });
@@ -152,7 +152,7 @@ impl Reference {
 
     /// Returns the immediate answer of a home, or `None` if it has to settle first.
     fn decide(&mut self, home: NodeId, operation: Operation) -> Option<Answer> {
-        let (from, to, amount) = operation.parts();
+        let (from, to, amount) = operation.triplet();
         let is_opening = matches!(operation.action, Action::Open { .. });
         if from.home() != home {
             return Some(Answer::Refused(Grounds::new(Refusal::NotHome { home: from.home() }, Height(0))));
@@ -197,7 +197,7 @@ impl Reference {
     }
 
     fn refuse(&mut self, operation: &Operation, grounds: Grounds) -> Answer {
-        let (from, to, amount) = operation.parts();
+        let (from, to, amount) = operation.triplet();
         self.refused.insert((operation.id, from), ((to, amount), grounds.clone()));
         Answer::Refused(grounds)
     }
@@ -284,7 +284,7 @@ impl Homes {
 
     /// Checks a request that waits. The blocks that the home lacks may be sufficient. Otherwise the settlement decides.
     fn check_pending_request(&mut self, home: NodeId, operation: Operation, arrival: ArrivalNumber) {
-        let (from, to, amount) = operation.parts();
+        let (from, to, amount) = operation.triplet();
         let unknown = |reference: &Reference| {
             let balances = reference.known_at(home);
             [from, to].into_iter().find(|account| !balances.contains_key(account))

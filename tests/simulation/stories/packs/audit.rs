@@ -51,15 +51,15 @@ pub struct Approval {
 
 impl Approval {
     pub fn from(&self) -> AccountId {
-        self.entry.operation.parts().0
+        self.entry.operation.triplet().0
     }
 
     pub fn to(&self) -> AccountId {
-        self.entry.operation.parts().1
+        self.entry.operation.triplet().1
     }
 
     pub fn units(&self) -> u64 {
-        self.entry.operation.parts().2.units()
+        self.entry.operation.triplet().2.units()
     }
 
     /// Returns the payment that this entry refunds, as its payer knows it.
@@ -70,7 +70,7 @@ impl Approval {
 
     /// Returns the payment that this entry refunds, as its payee knows it.
     fn refunded_load(&self) -> Option<Payment> {
-        let (_, to, _) = self.entry.operation.parts();
+        let (_, to, _) = self.entry.operation.triplet();
         Some((self.details.refund_of?, self.details.replaces.as_deref().copied().unwrap_or(to).whole()))
     }
 
@@ -109,7 +109,7 @@ struct Audit<'a> {
 impl Audit<'_> {
     fn apply(&mut self, approval: &Approval, heights: &Heights) {
         let Approval { entry, time_ms, details, .. } = approval;
-        let (from, to, amount) = entry.operation.parts();
+        let (from, to, amount) = entry.operation.triplet();
         let is_payer = from.whole() == self.account;
         self.database.advance_to(*time_ms);
 
@@ -133,7 +133,7 @@ impl Audit<'_> {
 
     fn credit(&mut self, approval: &Approval) {
         let Approval { entry, details, .. } = approval;
-        let (from, _, amount) = entry.operation.parts();
+        let (from, _, amount) = entry.operation.triplet();
         let units = amount.units();
 
         let own_payment = if details.replaces.is_none() { approval.refunded_sale() } else { None };
@@ -154,7 +154,7 @@ impl Audit<'_> {
     }
 
     fn debit(&mut self, approval: &Approval, held_since_ms: Option<u64>) {
-        let (_, to, amount) = approval.entry.operation.parts();
+        let (_, to, amount) = approval.entry.operation.triplet();
         let units = amount.units();
         let own = (approval.entry.operation.id, to.whole());
 
@@ -176,7 +176,7 @@ impl Audit<'_> {
 
     /// P6, P7: the cluster never sweeps more than has expired in the database.
     fn sweep(&mut self, sweep: &Approval, heights: &Heights) {
-        let (_, to, amount) = sweep.entry.operation.parts();
+        let (_, to, amount) = sweep.entry.operation.triplet();
         self.sweeps.insert((sweep.entry.operation.id, to.whole()));
         self.swept += amount.units();
         self.counts.add("sweeps");
@@ -198,7 +198,7 @@ impl Audit<'_> {
     }
 
     fn add_unheard(&mut self, Approval { entry, details, .. }: &Approval) {
-        let (from, to, amount) = entry.operation.parts();
+        let (from, to, amount) = entry.operation.triplet();
         let log = self.unheard.entry(entry.origin).or_default();
         if !log.seqs.insert(entry.seq) {
             return;
@@ -279,7 +279,7 @@ pub fn approvals_in(chain: &Chain) -> Vec<Approval> {
 pub fn check(chain: &Chain, heights: &Heights, is_repaired: bool) -> Counts {
     let mut by_account = BTreeMap::<_, Vec<_>>::new();
     for Approval { entry, time_ms, details, height } in approvals_in(chain) {
-        let (from, to, _) = entry.operation.parts();
+        let (from, to, _) = entry.operation.triplet();
         for account in BTreeSet::from([from.whole(), to.whole()]) {
             by_account.entry(account).or_default().push(Approval { entry, time_ms, details: details.clone(), height });
         }

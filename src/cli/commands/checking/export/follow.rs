@@ -81,13 +81,13 @@ impl<'a> GrowingFile<'a> {
     fn cut_torn_line(&mut self) -> io::Result<()> {
         let mut end = self.file.metadata()?.len();
         // Searches backwards for the last line feed, 64 KiB at a time.
-        let mut part = vec![0; 1 << 16];
+        let mut chunk = vec![0; 1 << 16];
         while end > 0 {
-            let begin = end.saturating_sub(part.len() as u64);
+            let begin = end.saturating_sub(chunk.len() as u64);
             self.file.seek(SeekFrom::Start(begin))?;
-            let length = usize::try_from(end - begin).unwrap_or(part.len());
-            self.file.read_exact(&mut part[..length])?;
-            if let Some(line_feed) = part[..length].iter().rposition(|byte| *byte == b'\n') {
+            let length = usize::try_from(end - begin).unwrap_or(chunk.len());
+            self.file.read_exact(&mut chunk[..length])?;
+            if let Some(line_feed) = chunk[..length].iter().rposition(|byte| *byte == b'\n') {
                 end = begin + line_feed as u64 + 1;
                 break;
             }

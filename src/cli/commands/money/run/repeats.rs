@@ -1,8 +1,9 @@
 //! Numbers the lines with the same content (1, 2, 3, ...), in memory that does not grow with the file.
 //!
-//! Lines with the same content have the same hash. The hashes are divided among temporary files, the *parts*, in the
-//! order of the lines, and counted part by part. A part with too many hashes is divided again, at the next *level*, by
-//! further bits of the hash. A second pass over the lines finds each number in the part of the line's hash.
+//! Lines with the same content have the same hash. The hashes are divided among temporary files, the *buckets*, in the
+//! order of the lines, and counted bucket by bucket. A bucket with too many hashes is divided again, at the next
+//! *level*, by further bits of the hash. A second pass over the lines finds each number in the bucket of the line's
+//! hash.
 
 use std::collections::BTreeMap;
 use std::io::{self, BufReader, BufWriter, Read as _, Seek as _, Write as _};
@@ -12,7 +13,7 @@ use tempfile::SpooledTempFile;
 use crate::types::Hash;
 
 /// Number of bits of a hash that select a file.
-const PART_BITS: u32 = 6;
+const BUCKET_BITS: u32 = 6;
 /// Maximum size of a file that is kept in memory, in bytes. Small files of transfers never reach a disk.
 const IN_MEMORY_MAX: usize = 1 << 16;
 /// Maximum number of different hashes that are counted at once, with some eighty bytes each. A file with more is divided
@@ -23,14 +24,14 @@ const COUNTED_MAX: usize = 1 << 19;
 pub(super) struct Repeats {
     level: u32,
     counted_max: usize,
-    parts: Vec<BufWriter<SpooledTempFile>>,
+    buckets: Vec<BufWriter<SpooledTempFile>>,
 }
 
 /// The numbers of all lines, in the order in which their hashes were added.
 pub(super) struct LineNumbers {
     level: u32,
     pub(super) greatest: u64,
-    parts: Vec<BufReader<SpooledTempFile>>,
+    buckets: Vec<BufReader<SpooledTempFile>>,
 }
 
 /// Returns the first 128 bits of a hash, which are enough to tell it from all others.
@@ -38,8 +39,8 @@ pub(super) fn bits(hash: Hash) -> u128 {
     hash.as_bytes()[..16].iter().fold(0, |bits, byte| bits << 8 | u128::from(*byte))
 }
 
-fn part_of(hash: u128, level: u32) -> usize {
-    (hash >> (level * PART_BITS)) as usize & ((1 << PART_BITS) - 1)
+fn bucket_of(hash: u128, level: u32) -> usize {
+    (hash >> (level * BUCKET_BITS)) as usize & ((1 << BUCKET_BITS) - 1)
 }
 
 impl Repeats {
@@ -48,22 +49,22 @@ impl Repeats {
     }
 
     fn at(level: u32, counted_max: usize) -> Self {
-        let part = |_| BufWriter::with_capacity(1 << 12, SpooledTempFile::new(IN_MEMORY_MAX));
-        Self { level, counted_max, parts: (0..1 << PART_BITS).map(part).collect() }
+        let bucket = |_| BufWriter::with_capacity(1 << 12, SpooledTempFile::new(IN_MEMORY_MAX));
+        Self { level, counted_max, buckets: (0..1 << BUCKET_BITS).map(bucket).collect() }
     }
 
     pub(super) fn add(&mut self, hash: u128) -> io::Result<()> {
-        self.parts[part_of(hash, self.level)].write_all(&hash.to_le_bytes())
+        self.buckets[bucket_of(hash, self.level)].write_all(&hash.to_le_bytes())
     }
 
     /// Numbers all hashes that were added.
     pub(super) fn count(self) -> io::Result<LineNumbers> {
-        let Self { level, counted_max, parts } = self;
-        let mut numbers = LineNumbers { level, greatest: 0, parts: Vec::new() };
-        for part in parts {
-            let mut hashes = BufReader::new(part.into_inner().map_err(io::IntoInnerError::into_error)?);
-            let (of_part, greatest) = count_part(&mut hashes, level, counted_max)?;
-            numbers.parts.push(of_part);
+        let Self { level, counted_max, buckets } = self;
+        let mut numbers = LineNumbers { level, greatest: 0, buckets: Vec::new() };
+        for bucket in buckets {
+            let mut hashes = BufReader::new(bucket.into_inner().map_err(io::IntoInnerError::into_error)?);
+            let (of_bucket, greatest) = count_bucket(&mut hashes, level, counted_max)?;
+            numbers.buckets.push(of_bucket);
             numbers.greatest = numbers.greatest.max(greatest);
         }
         Ok(numbers)
@@ -74,17 +75,17 @@ impl LineNumbers {
     /// Returns the number of the next line, which has this hash. The lines must come in the order in which they were
     /// added.
     pub(super) fn next(&mut self, hash: u128) -> io::Result<u64> {
-        read_bytes(&mut self.parts[part_of(hash, self.level)]).map(u64::from_le_bytes)
+        read_bytes(&mut self.buckets[bucket_of(hash, self.level)]).map(u64::from_le_bytes)
     }
 
     /// Returns to the first line.
     pub(super) fn rewind(&mut self) -> io::Result<()> {
-        self.parts.iter_mut().try_for_each(io::Seek::rewind)
+        self.buckets.iter_mut().try_for_each(io::Seek::rewind)
     }
 }
 
-/// Returns a file with the number of each hash of a part, in their order, and the greatest number.
-fn count_part(
+/// Returns a file with the number of each hash of a bucket, in their order, and the greatest number.
+fn count_bucket(
     hashes: &mut BufReader<SpooledTempFile>,
     level: u32,
     counted_max: usize,
@@ -104,7 +105,7 @@ fn count_part(
     Ok((rewound(numbers)?, seen.into_values().max().unwrap_or_default()))
 }
 
-/// Counts the hashes of a part that has too many different ones, after dividing it again.
+/// Counts the hashes of a bucket that has too many different ones, after dividing it again.
 fn divide(
     hashes: &mut BufReader<SpooledTempFile>,
     level: u32,
@@ -115,14 +116,14 @@ fn divide(
     while let Some(hash) = next(hashes)? {
         repeats.add(hash)?;
     }
-    let mut parts = repeats.count()?;
+    let mut buckets = repeats.count()?;
 
     let mut numbers = BufWriter::new(SpooledTempFile::new(IN_MEMORY_MAX));
     hashes.rewind()?;
     while let Some(hash) = next(hashes)? {
-        numbers.write_all(&parts.next(hash)?.to_le_bytes())?;
+        numbers.write_all(&buckets.next(hash)?.to_le_bytes())?;
     }
-    Ok((rewound(numbers)?, parts.greatest))
+    Ok((rewound(numbers)?, buckets.greatest))
 }
 
 fn next(hashes: &mut BufReader<SpooledTempFile>) -> io::Result<Option<u128>> {

@@ -26,7 +26,7 @@ use crate::client::{Client, HoldState};
 use crate::input::approvals::{self, ApprovalKind, LostApproval};
 use crate::input::table::TableOptions;
 use crate::ledger::entry::EXPIRY_ID;
-use crate::ledger::split::refund_part_id;
+use crate::ledger::split::refund_entry_id;
 use crate::types::mask::mask_cards;
 use crate::types::{AccountId, AccountList, Amount, TransferId};
 
@@ -164,7 +164,7 @@ fn with_usable_id(mut row: LostApproval) -> LostApproval {
     if row.id == EXPIRY_ID.into()
         && let Some(hold) = row.details.from_hold
     {
-        row.id = refund_part_id(hold, 1);
+        row.id = refund_entry_id(hold, 1);
     }
     row
 }

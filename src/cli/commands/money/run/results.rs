@@ -45,7 +45,7 @@ pub(super) struct Results {
     /// Number of approved lines of `--all` whose payers may still have money.
     not_emptied: u64,
     /// Number of lines in `not_emptied` whose payers certainly have money left.
-    paid_in_part: u64,
+    paid_partially: u64,
     /// Number of other lines in `not_emptied`, whose payers' balances a retry may be able to read.
     unread: u64,
     /// True if a pay-out was held back because a site is unreachable.
@@ -77,7 +77,7 @@ impl Results {
             blocked: 0,
             out_of_reach: 0,
             not_emptied: 0,
-            paid_in_part: 0,
+            paid_partially: 0,
             unread: 0,
             awaits_site: false,
             has_unreferenced: false,
@@ -121,7 +121,7 @@ impl Results {
         // In a retry, the funds at an unreachable site may be newer than the pay-out.
         let has_money_left = left.is_some() || !receipt.was_paid_before() && !receipt.out_of_reach.is_empty();
         self.not_emptied += u64::from(has_money_left || is_unread);
-        self.paid_in_part += u64::from(has_money_left);
+        self.paid_partially += u64::from(has_money_left);
         self.unread += u64::from(is_unread && !has_money_left);
     }
 
@@ -190,7 +190,7 @@ impl Results {
         }
         self.not_sent += total.saturating_sub(self.result_count());
         let Self { approved, paid_before, refused, unknown, not_sent, blocked, .. } = self;
-        let status = exit_status(unknown, not_sent - blocked + self.unread, refused + blocked + self.paid_in_part);
+        let status = exit_status(unknown, not_sent - blocked + self.unread, refused + blocked + self.paid_partially);
 
         if let Some(advice) = self.advice() {
             remark(advice);

@@ -117,8 +117,8 @@ impl Site {
     /// Starts the home again without floats, from a checkpoint of its chain and from its log.
     fn restart(&mut self) -> Vec<Effect<HomeAction>> {
         let tail = (Seq(0), Height(0));
-        let parts = Checkpoint::parts(self.home.bank(), &Memory::new(10), &SettledAt::default(), tail, 2);
-        let bank = Checkpoint::joined(parts).unwrap().bank(&genesis()).unwrap();
+        let pieces = Checkpoint::pieces(self.home.bank(), &Memory::new(10), &SettledAt::default(), tail, 2);
+        let bank = Checkpoint::joined(pieces).unwrap().bank(&genesis()).unwrap();
         let (log, extras) = (self.home.log().copied().collect(), self.home.local.book.extras().clone());
         let (home, _) = Home::new(node("A"), 2, HomeLimits::default(), HomeStart { bank, log, ..start() }).unwrap();
         self.home = home.with_extras(extras);

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use crate::ledger::hold_end::HoldPayer;
 use crate::ledger::node::home::LocalBank;
-use crate::ledger::requests::payment_parts::{position_in, position_note};
+use crate::ledger::requests::payment_entries::{position_in, position_note};
 use crate::ledger::{Action, Approval, Block, Details, Found, HoldId, PaymentPart, Verdict};
 use crate::types::{AccountId, Amount, Height, Seq, TransferId};
 
@@ -45,18 +45,18 @@ impl HoldLists {
         for (first, details) in extras.all_details() {
             group_end = group_end.max(first.plus(details.together.max(1).into()));
             let is_new_hold = details.begins_hold() && first >= listed_end;
-            let Some(hold) = operation_at(first).filter(|hold| is_new_hold && hold.parts().2 > Amount::ZERO) else {
+            let Some(hold) = operation_at(first).filter(|hold| is_new_hold && hold.triplet().2 > Amount::ZERO) else {
                 continue;
             };
 
             let listed = |seq: Seq| {
                 let operation = operation_at(seq)?;
-                let (account, to, amount) = operation.parts();
+                let (account, to, amount) = operation.triplet();
                 let position = if amount == Amount::ZERO { extras.details(seq).and_then(position_in) } else { None };
                 let position = position.and_then(|position| u8::try_from(position).ok());
-                let is_part =
+                let is_share =
                     matches!(operation.action, Action::Hold { .. }) && amount > Amount::ZERO || position.is_some();
-                let belongs = is_part && (operation.id, to) == (hold.id, hold.parts().1);
+                let belongs = is_share && (operation.id, to) == (hold.id, hold.triplet().1);
                 belongs.then_some(ListedPayer { account, amount, seq, position })
             };
             let mut entries: Vec<_> = (first.0..group_end.0).map(Seq).map_while(listed).collect();

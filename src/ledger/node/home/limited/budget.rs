@@ -157,7 +157,7 @@ impl Budget {
 
     /// Returns true if a sweep is due by a rule that the bank has, or had when the site may have made it (E7, P11).
     fn is_due(&self, bank: &Bank, sweep: &Action) -> bool {
-        let (from, to, _) = sweep.parts();
+        let (from, to, _) = sweep.triplet();
 
         // The clock of this voter may be a little behind those of the majority.
         let now_ms = u64::try_from(u128::from(self.wall_ms) + IDS_AHEAD_MAX.as_millis()).unwrap_or(u64::MAX);

@@ -274,7 +274,7 @@ impl LimitedSites {
         for (entry, _, details) in block.entries() {
             let is_forwarded = details.is_some_and(|details| details.replaces.is_some()) && is_of_home(&entry);
             if is_forwarded && entry.origin != local.me && !local.voters.is_shop(entry.origin) {
-                let (old, new, amount) = entry.operation.parts();
+                let (old, new, amount) = entry.operation.triplet();
                 let namers = limited_namers(&local.bank, local.bank.marks(), &self.listed, old, new);
                 self.count_for_namers(local, &namers.unwrap_or_default(), old, amount);
             }

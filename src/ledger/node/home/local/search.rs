@@ -15,7 +15,7 @@ use foldhash::fast::FixedState;
 use crate::ledger::node::home::LocalBank;
 use crate::ledger::node::settled_at::SettledAt;
 use crate::ledger::requests::log_search::{LogExcerpt, LogKey, LogQuery, ShownEntry};
-use crate::ledger::requests::payment_parts::RefundRelabeler;
+use crate::ledger::requests::payment_entries::RefundRelabeler;
 use crate::ledger::{Action, Details, Operation};
 use crate::types::{Amount, PAYERS_MAX, Seq};
 

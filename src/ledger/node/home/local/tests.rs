@@ -12,11 +12,11 @@ fn a_start_marks_all_parts_without_a_search_for_any() {
     let accounts = ["plain", "ending", "frozen", "closed"].into_iter().flat_map(parts_of).chain([account("alone@A")]);
     let genesis = Genesis::new(["A", "B", "C"].map(node), accounts.map(|name| (name, Amount::new(1)))).unwrap();
     let HomeStart { memory, settled_at, .. } = start();
-    let parts = Checkpoint::parts(&Bank::new(&genesis), &memory, &settled_at, (Seq(0), Height(0)), usize::MAX);
+    let pieces = Checkpoint::pieces(&Bank::new(&genesis), &memory, &settled_at, (Seq(0), Height(0)), usize::MAX);
     let checkpoint = Checkpoint {
         states: vec![(account("frozen..A@C"), AccountState::Frozen), (account("closed@A"), AccountState::Closed)],
         ends: vec![(account("ending@A"), EndRecord(End::At(1), 0))],
-        ..Checkpoint::joined(parts).unwrap()
+        ..Checkpoint::joined(pieces).unwrap()
     };
     let start = HomeStart { bank: checkpoint.bank(&genesis).unwrap(), ..start() };
 

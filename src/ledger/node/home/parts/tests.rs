@@ -49,7 +49,7 @@ fn asks_for_funds(effects: &[Effect<HomeAction>]) -> bool {
 fn given(home: &mut Home, lack: Lack) -> u64 {
     let before = home.log().len();
     drop(home.pulled(node("B"), &[lack]));
-    home.log().skip(before).map(|operation| operation.parts().2.units()).sum()
+    home.log().skip(before).map(|operation| operation.triplet().2.units()).sum()
 }
 
 #[test]
@@ -392,7 +392,7 @@ fn a_drain_skips_unreachable_sites_and_tries_another_site_each_time() {
         let mut step = Step::default();
         let not_heard = not_heard.iter().copied().map(node).collect();
         let gave = home.clone().send_all_funds(&mut step, turn, &not_heard);
-        (gave, step.appended.first().map(|operation| operation.parts().1.home()))
+        (gave, step.appended.first().map(|operation| operation.triplet().1.home()))
     };
     assert_eq!((to(0, &["B"]), to(0, &["B", "C"])), ((true, Some(node("C"))), (false, None)));
     assert_ne!(to(0, &[]), to(1, &[]), "two that are drained would give it to each other for ever");

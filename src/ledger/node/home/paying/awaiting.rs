@@ -66,7 +66,7 @@ impl Home {
 
     /// Returns true if any payer of an order has money at another connected site than the giver.
     fn has_other_giver(&self, pending: &PendingOrder, awaited: &AwaitedMove) -> bool {
-        let payers = pending.order.parts().map(|(_, part)| part.request.from);
+        let payers = pending.order.shares().map(|(_, share)| share.request.from);
         let mut sites = payers.flat_map(|payer| self.local.other_sites_with_money(payer));
         sites.any(|site| site != awaited.giver && !self.links.is_out_of_reach(&self.local, site))
     }

@@ -19,7 +19,7 @@ use super::debtors::Debtors;
 use super::rules::{GroupTrial, Judge, Objection};
 use crate::ledger::node::home::{LocalBank, successors};
 use crate::ledger::refusal::Refusal;
-use crate::ledger::requests::payment_parts::position_note;
+use crate::ledger::requests::payment_entries::position_note;
 use crate::ledger::{
     AccountState, Action, Described, Details, Grounds, LEVEL_WITH_PAYMENTS_OF_NOTHING, Leg, Metadata, Price, Request,
 };
@@ -160,12 +160,12 @@ impl Bill<'_> {
     pub(super) fn entries(&self, amounts: &[Amount], zeros: ZeroTransfers) -> Vec<PlannedEntry> {
         let is_nothing = amounts.iter().all(|amount| *amount == Amount::ZERO);
         let mut entries = Vec::with_capacity(self.leg.others.len() + 1);
-        for (index, (part, &amount)) in self.parts.iter().zip(amounts).enumerate() {
-            let request = Request { amount, ..part.request };
-            if amount > Amount::ZERO || is_nothing && (index == 0 || part.details.ends_hold()) {
-                entries.push(PlannedEntry::new(request, part.details.clone()));
-            } else if part.details.ends_hold() {
-                entries.push(end_of_unneeded_hold(request, &part.details, zeros));
+        for (index, (share, &amount)) in self.parts.iter().zip(amounts).enumerate() {
+            let request = Request { amount, ..share.request };
+            if amount > Amount::ZERO || is_nothing && (index == 0 || share.details.ends_hold()) {
+                entries.push(PlannedEntry::new(request, share.details.clone()));
+            } else if share.details.ends_hold() {
+                entries.push(end_of_unneeded_hold(request, &share.details, zeros));
             }
         }
         entries.sort_by_key(|entry| entry.request.amount == Amount::ZERO);
@@ -173,7 +173,7 @@ impl Bill<'_> {
             return entries;
         }
 
-        for (position, payer) in self.leg.parts().enumerate() {
+        for (position, payer) in self.leg.shares().enumerate() {
             if entries.iter().all(|entry| entry.request.from != payer.request.from) {
                 entries.push(self.entry_that_names(payer, position));
             }
@@ -193,8 +193,8 @@ impl Bill<'_> {
         let reference = if has_reference { details.reference.clone() } else { None };
 
         // An empty account is replaced like the others (L18).
-        let own = self.parts.iter().find(|part| part.request.from == request.from);
-        let replaces = own.and_then(|part| part.details.replaces.clone());
+        let own = self.parts.iter().find(|share| share.request.from == request.from);
+        let replaces = own.and_then(|share| share.details.replaces.clone());
         let note = details.until_ms.map(|_| position_note(position));
         let details = Details { reference, note, replaces, ..Details::default() }.naming(details.reference_kind);
         let mut entry = PlannedEntry::new(Request { amount: Amount::ZERO, ..*request }, details);
@@ -239,7 +239,7 @@ impl Judge<'_> {
     pub(super) fn make_bills<'a>(&self, order: &'a AdmittedOrder<'_>) -> Result<Vec<Bill<'a>>, Attempt> {
         let mut trial = GroupTrial::default();
         let bill = |(position, leg)| {
-            self.make_bill(&mut trial, leg, order.parts_of(position)).map_err(|objection| objection.against(position))
+            self.make_bill(&mut trial, leg, order.shares_of(position)).map_err(|objection| objection.against(position))
         };
         order.legs.iter().enumerate().map(bill).collect()
     }
@@ -258,18 +258,18 @@ impl Judge<'_> {
         let mut parts = Vec::new();
         let mut passed_over = None;
         for described in requests {
-            let mut part = self.bill_part(leg, described);
-            if let Some((_, released)) = trial.renewed_hold(self.local, &part.request, &part.details) {
-                part.request.amount = part.request.amount.min(released);
+            let mut share = self.bill_share(leg, described);
+            if let Some((_, released)) = trial.renewed_hold(self.local, &share.request, &share.details) {
+                share.request.amount = share.request.amount.min(released);
             }
-            let accounts = self.local.find_accounts(part.request.from, part.request.to);
-            match self.check_rules(trial, &part.request, Some(&part.details), accounts) {
+            let accounts = self.local.find_accounts(share.request.from, share.request.to);
+            match self.check_rules(trial, &share.request, Some(&share.details), accounts) {
                 Ok(()) => {
-                    trial.add(&part.request, &part.details);
-                    parts.push(part);
+                    trial.add(&share.request, &share.details);
+                    parts.push(share);
                 }
                 Err(Objection::Refused(grounds)) if leg.is_split_refund() => {
-                    return Err(Objection::Refused(name_closed_payee(self.local, &part.request, grounds)));
+                    return Err(Objection::Refused(name_closed_payee(self.local, &share.request, grounds)));
                 }
                 Err(Objection::Refused(grounds)) if is_passed_over(leg, &grounds) => {
                     passed_over.get_or_insert(grounds);
@@ -286,7 +286,7 @@ impl Judge<'_> {
         }
 
         let Described { request, details, .. } = &leg.payment;
-        let most = sum(parts.iter().map(|part| part.request.amount));
+        let most = sum(parts.iter().map(|share| share.request.amount));
         if details.ends_hold() && most < request.amount {
             return Err(Objection::Refused(self.local.grounds(request.from, Refusal::MoreThanHeld)));
         }
@@ -313,9 +313,9 @@ impl Judge<'_> {
     fn add_releases(&self, trial: &mut GroupTrial, leg: &Leg, parts: &mut Vec<BillPart>) -> Result<(), Objection> {
         let Some(hold) = leg.payment.details.from_hold else { return Ok(()) };
         for payer in leg.hold_end.unlisted_holders() {
-            let Request { id, from, to, .. } = payer.part.request;
+            let Request { id, from, to, .. } = payer.share.request;
             let id = id.derive(Hasher::new("paxbank unlisted payer 1").bytes(&id.to_bytes()).bytes(&hold.to_bytes()));
-            let request = Request { id, amount: Amount::ZERO, ..payer.part.request };
+            let request = Request { id, amount: Amount::ZERO, ..payer.share.request };
             let details = Details::default().out_of(hold);
 
             match self.check_rules(trial, &request, Some(&details), self.local.find_accounts(from, to)) {
@@ -323,13 +323,13 @@ impl Judge<'_> {
                 Err(Objection::Refused(grounds)) if *grounds.refusal() == Refusal::NotHeld => continue,
                 Err(objection) => return Err(objection),
             }
-            parts.push(self.bill_part(leg, &Described { request, details, ..payer.part.clone() }));
+            parts.push(self.bill_share(leg, &Described { request, details, ..payer.share.clone() }));
         }
         Ok(())
     }
 
     /// Returns one payer's row of a bill. A charge is capped at the amount that this payer holds.
-    fn bill_part(&self, leg: &Leg, Described { request, details, .. }: &Described) -> BillPart {
+    fn bill_share(&self, leg: &Leg, Described { request, details, .. }: &Described) -> BillPart {
         let local = self.local;
         let mut details = details.clone();
         let may_empty = leg.allowance.may_empty.contains(&request.from) && !details.begins_hold();
@@ -363,7 +363,7 @@ impl Judge<'_> {
             Some(shared) => shared.listed.iter().any(|listed| listed.account == *payer),
             None => self.hold_lists.names(hold, *payer).unwrap_or_else(|| self.ids.is_remembered_with(hold, *payer)),
         };
-        let payers = leg.parts().map(|part| part.request.from);
+        let payers = leg.shares().map(|share| share.request.from);
         payers.filter(|payer| holders.iter().all(|holder| holder.request.from != *payer)).filter(is_named).collect()
     }
 }
@@ -398,12 +398,12 @@ pub(in crate::ledger::node::home) fn divide(
         let mut left = price;
         let mut amounts = Vec::with_capacity(bill.parts.len());
 
-        for part in &bill.parts {
-            let BillPart { request: Request { id, from, to, amount: most, .. }, details, held, .. } = part;
+        for share in &bill.parts {
+            let BillPart { request: Request { id, from, to, amount: most, .. }, details, held, .. } = share;
             let payer = division.money_of(*from, *id, &mut has);
             let available = sum([payer.now, *held]);
-            let amount = debtors.limit(local, part, left.min(*most).min(available));
-            debtors.debit(local, part, amount);
+            let amount = debtors.limit(local, share, left.min(*most).min(available));
+            debtors.debit(local, share, amount);
             payer.set(available.saturating_sub(amount));
             left = left.saturating_sub(amount);
             amounts.push(amount);
@@ -414,7 +414,7 @@ pub(in crate::ledger::node::home) fn divide(
                     let receiver = division.money_of(*to, *id, &mut has);
                     receiver.set(sum([receiver.now, amount]));
                 }
-                debtors.credit(local, &part.request, amount);
+                debtors.credit(local, &share.request, amount);
                 let of_payee = turnover.entry(card_of(*to)).or_default();
                 of_payee.credited = sum([of_payee.credited, amount]);
                 let of_payer = turnover.entry(card_of(*from)).or_default();

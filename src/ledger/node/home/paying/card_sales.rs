@@ -91,7 +91,7 @@ impl Home {
             && self.local.state_of(card).is_open()
             && self.local.refill_of(card).is_none()
             && self.holds_about(card).is_empty()
-            && self.pending.numbers_with(|part| part.request.to.whole() == card).is_empty()
+            && self.pending.numbers_with(|share| share.request.to.whole() == card).is_empty()
     }
 
     fn other_sites(&self) -> BTreeSet<NodeId> {

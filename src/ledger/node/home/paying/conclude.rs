@@ -37,8 +37,8 @@ impl Home {
         self.forward_due(step);
 
         // Open the payees' parts in advance, because no opening may come between the entries of a group (L6).
-        for (_, part) in order.parts() {
-            self.open_payee(step, &part.request);
+        for (_, share) in order.shares() {
+            self.open_payee(step, &share.request);
         }
 
         if self.is_heir_without_funds_for(&order) {
@@ -83,7 +83,7 @@ impl Home {
         let deadline = order.legs.iter().map(|leg| leg.payment.until).min().unwrap_or(Deadline::NEVER);
         let now = self.clock.now();
 
-        let mut payers = order.parts().map(|(_, part)| part.request.from);
+        let mut payers = order.shares().map(|(_, share)| share.request.from);
         let has_givers = payers.any(|payer| payer.is_remote_part() || self.local.is_shared(payer));
         TimeLimits {
             deadline,
@@ -95,8 +95,8 @@ impl Home {
     /// Records the money that a pending order needs, and opens the remote parts that are to get it (S4).
     fn wait_for(&mut self, step: &mut Step, number: ArrivalNumber, needs: &[Need]) {
         let Some(pending) = self.pending.get(number) else { return };
-        for (_, part) in pending.order.parts() {
-            self.request_payee(step, &part.request);
+        for (_, share) in pending.order.shares() {
+            self.request_payee(step, &share.request);
         }
 
         if !self.delays_opening(&pending.order) {
@@ -110,7 +110,7 @@ impl Home {
     /// the opening would delay its refusal by a round trip (S4).
     fn delays_opening(&self, order: &AdmittedOrder<'_>) -> bool {
         let is_far_voter = self.links.peer_timeout_ms > 0 && !self.local.is_shop();
-        let is_first_visit = || order.parts().any(|(_, part)| self.local.is_unopened_part(part.request.from));
+        let is_first_visit = || order.shares().any(|(_, share)| self.local.is_unopened_part(share.request.from));
         is_far_voter && is_first_visit() && self.judge().coverage(order) == Coverage::Short
     }
 
@@ -171,8 +171,8 @@ impl Home {
         not_heard: Option<&BTreeSet<NodeId>>,
     ) {
         // The last block may have brought the account of a payee, whose part could not be opened before (A4).
-        let parts = self.pending.get(number).into_iter().flat_map(|pending| pending.order.parts());
-        let to_parts: Vec<_> = parts.map(|(_, part)| part.request).filter(|one| one.to.is_remote_part()).collect();
+        let shares = self.pending.get(number).into_iter().flat_map(|pending| pending.order.shares());
+        let to_parts: Vec<_> = shares.map(|(_, share)| share.request).filter(|one| one.to.is_remote_part()).collect();
         for request in &to_parts {
             self.open_payee(step, request);
         }
@@ -387,9 +387,9 @@ impl Home {
         let all_grounds: Vec<_> = legs.iter().enumerate().map(grounds_of).collect();
 
         for (leg, grounds) in legs.iter().zip(&all_grounds) {
-            for part @ Described { request, details, .. } in leg.payers() {
+            for share @ Described { request, details, .. } in leg.payers() {
                 let action =
-                    Request { amount: self.known_ids().refused_amount(leg, part), ..*request }.action(Some(details));
+                    Request { amount: self.known_ids().refused_amount(leg, share), ..*request }.action(Some(details));
                 let id = request.id;
                 let from_hold = details.from_hold;
                 let grounds = grounds.clone();

@@ -41,21 +41,21 @@ struct Debtor {
 
 impl Debtors {
     /// Reduces the `amount` that a payer could pay to what its debts leave.
-    pub(super) fn limit(&mut self, local: &LocalBank, part: &BillPart, amount: Amount) -> Amount {
-        if !part.is_limited_by_debts {
+    pub(super) fn limit(&mut self, local: &LocalBank, share: &BillPart, amount: Amount) -> Amount {
+        if !share.is_limited_by_debts {
             return amount;
         }
-        let Some(debtor) = self.find(local, part.request.from) else { return amount };
+        let Some(debtor) = self.find(local, share.request.from) else { return amount };
 
         let available = debtor.free.saturating_sub(debtor.owed);
-        amount.min(if part.details.begins_hold() { available.max(debtor.released) } else { available })
+        amount.min(if share.details.begins_hold() { available.max(debtor.released) } else { available })
     }
 
     /// Records that a payer pays or holds an amount.
-    pub(super) fn debit(&mut self, local: &LocalBank, part: &BillPart, amount: Amount) {
-        let Some(debtor) = self.find(local, part.request.from) else { return };
-        debtor.free = sum([debtor.free, part.held]).saturating_sub(amount);
-        debtor.released = sum([debtor.released, part.held]).saturating_sub(amount);
+    pub(super) fn debit(&mut self, local: &LocalBank, share: &BillPart, amount: Amount) {
+        let Some(debtor) = self.find(local, share.request.from) else { return };
+        debtor.free = sum([debtor.free, share.held]).saturating_sub(amount);
+        debtor.released = sum([debtor.released, share.held]).saturating_sub(amount);
     }
 
     /// Records that the payee of a request gets an amount. A payment to another site counts only with its block.

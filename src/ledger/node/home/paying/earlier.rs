@@ -17,7 +17,7 @@ use crate::ledger::node::home::{ArrivalNumber, Home, Step};
 use crate::ledger::node::outcome::{Lookup, Outcome};
 use crate::ledger::refusal::Refusal;
 use crate::ledger::requests::answers::Facts;
-use crate::ledger::requests::payment_parts::is_same_payee;
+use crate::ledger::requests::payment_entries::is_same_payee;
 use crate::ledger::{
     Answer, Approval, Described, Details, Grounds, Leg, OrderKey, PaymentPart, Price, Request, Split, Ticket, Used,
     Wait,
@@ -99,7 +99,8 @@ impl Home {
             return None;
         }
 
-        let is_reserved = legs.iter().flat_map(Leg::parts).any(|part| self.pending.reserved().has_reference_of(part));
+        let is_reserved =
+            legs.iter().flat_map(Leg::shares).any(|share| self.pending.reserved().has_reference_of(share));
         Some(if known > 0 || is_reserved { Answer::Busy } else { Answer::NotReady })
     }
 
@@ -120,13 +121,13 @@ impl Home {
             return;
         }
 
-        for number in self.pending.numbers_with(|part| paid.find(&self.local.bank, part).is_some()) {
+        for number in self.pending.numbers_with(|share| paid.find(&self.local.bank, share).is_some()) {
             let Some(PendingOrder { order, waiters, .. }) = self.pending.remove(number) else { continue };
             let mut legs = order.legs.into_owned();
-            for part in legs.iter_mut().flat_map(|leg| leg.parts_mut()) {
+            for share in legs.iter_mut().flat_map(|leg| leg.shares_mut()) {
                 // No earlier block had the reference, or the order would not have been pending.
-                part.past.used = paid.find(&self.local.bank, part);
-                part.past.reached = self.local.bank.height();
+                share.past.used = paid.find(&self.local.bank, share);
+                share.past.reached = self.local.bank.height();
             }
 
             if !self.answer_as_before(step, &legs, &waiters) {
@@ -185,7 +186,7 @@ impl Home {
                 let is_short = sum(entries.iter().map(|entry| entry.amount)) < leg.payment.request.amount;
                 let mut payers = Vec::new();
                 if is_short && leg.may_pay_less() && leg.price != Price::FillTo {
-                    payers.extend(leg.parts().map(|part| (part.request.from, Amount::ZERO)));
+                    payers.extend(leg.shares().map(|share| (share.request.from, Amount::ZERO)));
                 }
 
                 let unheard = Some(self.links.unheard());
@@ -230,7 +231,7 @@ impl Home {
             Earlier::PaidBefore(used) => self.local.is_home_of(used.from).then_some(used.id)?,
             _ => leg.payment.request.id,
         };
-        Some(leg.payers().any(|part| self.local.open_hold((part.request.from, id)).is_some()))
+        Some(leg.payers().any(|share| self.local.open_hold((share.request.from, id)).is_some()))
     }
 
     /// Adds the paying part to the facts if another site has paid the reference, because the seq in the answer then
@@ -288,7 +289,7 @@ impl Home {
     /// Returns the fate of a leg, or `None` if it is new for all its payers.
     fn recognize(&mut self, leg: &Leg) -> Option<Recognized> {
         let leg = leg.as_first_sent();
-        let pending = leg.parts().find_map(|part| self.pending.find(part.request.from, part.request.id));
+        let pending = leg.shares().find_map(|share| self.pending.find(share.request.from, share.request.id));
         if let Some((number, position)) = pending
             && let Some(pending) = self.pending.get(number)
         {
@@ -362,7 +363,7 @@ impl Home {
             Ok(entries) if entries.is_empty() => self.recognize_unpaid(leg).map(Recognized::from),
             Ok(entries) => {
                 // With the amount of the first entry, the leg is recognized like any other request.
-                let first = leg.part_for(&entries[0]).map(|part| as_entry(part, entries[0].amount));
+                let first = leg.share_for(&entries[0]).map(|share| as_entry(share, entries[0].amount));
                 let earlier = first.and_then(|first| self.recognize_request(&first));
                 Some(Recognized { earlier: earlier.unwrap_or(Earlier::Undecided(Answer::Conflict)), entries })
             }
@@ -375,7 +376,7 @@ impl Home {
     /// have paid (L15).
     fn recognize_unpaid(&mut self, leg: &Leg) -> Option<Earlier> {
         let requests: Vec<_> =
-            leg.payers().map(|part| as_entry(part, self.known_ids().refused_amount(leg, part))).collect();
+            leg.payers().map(|share| as_entry(share, self.known_ids().refused_amount(leg, share))).collect();
         let fates: Vec<_> = requests.iter().filter_map(|request| self.recognize_request(request)).collect();
         fates.into_iter().min_by_key(|fate| *fate != Earlier::Undecided(Answer::Expired))
     }
@@ -445,8 +446,8 @@ impl Earlier {
 }
 
 /// Returns the request for one entry of a leg.
-fn as_entry(part: &Described, amount: Amount) -> Described {
-    Described { request: Request { amount, ..part.request }, ..part.clone() }
+fn as_entry(share: &Described, amount: Amount) -> Described {
+    Described { request: Request { amount, ..share.request }, ..share.clone() }
 }
 
 /// Checks that `leg` asks for the same as the `pending` one, which has one of its ids.
@@ -458,19 +459,19 @@ fn check_copy(leg: &Leg, pending: &Leg) -> Result<(), Answer> {
         return Err(Answer::Conflict);
     }
 
-    let actions = |leg: &Leg| leg.parts().map(|one| one.request.action(Some(&one.details))).collect::<Vec<_>>();
+    let actions = |leg: &Leg| leg.shares().map(|one| one.request.action(Some(&one.details))).collect::<Vec<_>>();
     let accepts_any_result = leg.price == pending.price && (leg.manner.pays_part || !pending.manner.pays_part);
     if accepts_any_result && actions(leg) == actions(pending) {
         return Ok(());
     }
 
     // A retry with another list or price is compared with the entries (L14, L15), which only the decision determines.
-    let is_hold = |part: &Described| part.details.is_hold(part.request.amount);
+    let is_hold = |share: &Described| share.details.is_hold(share.request.amount);
     let have_same_accounts = |own: &Described, other: &Described| {
         let Request { from, to, .. } = own.request;
         from == other.request.from && is_same_payee(from, to, other.request.to) && is_hold(own) == is_hold(other)
     };
-    let shares_accounts = leg.parts().any(|own| pending.parts().any(|other| have_same_accounts(own, other)));
+    let shares_accounts = leg.shares().any(|own| pending.shares().any(|other| have_same_accounts(own, other)));
     let may_share_amount = match leg.payment.request.amount.cmp(&pending.payment.request.amount) {
         Ordering::Less => pending.may_pay_less(),
         Ordering::Equal => true,

@@ -8,7 +8,7 @@ use crate::ledger::kind::RequestKind;
 use crate::ledger::node::home::repeating::Repetitions;
 use crate::ledger::node::home::{LocalBank, TransferAccounts};
 use crate::ledger::node::outcome::{Content, Lookup};
-use crate::ledger::requests::split::refund_part_id;
+use crate::ledger::requests::split::refund_entry_id;
 use crate::ledger::{Answer, Described, Details, HoldId, Leg, Memory, PaymentPart, Price, Request};
 use crate::types::{AccountId, Amount, PAYERS_MAX, Seq, TransferId, sum};
 
@@ -64,7 +64,7 @@ impl KnownIds<'_> {
     /// The answer to the client, if these entries are another payment, or if the home may not know all of them.
     pub(super) fn find_entries(&self, leg: &Leg) -> Result<Vec<PaymentPart>, Answer> {
         let Request { id, from, amount: price, .. } = leg.payment.request;
-        let payers = || leg.payers().map(|part| &part.request);
+        let payers = || leg.payers().map(|share| &share.request);
         let entries = if leg.is_split_refund() {
             self.refund_entries(id, from)
         } else {
@@ -96,7 +96,7 @@ impl KnownIds<'_> {
 
     /// Returns the remembered entries of the refund with this id, which may go to several payers (L16).
     pub(super) fn refund_entries(&self, id: TransferId, from: AccountId) -> Vec<PaymentPart> {
-        let ids = (0..=usize::MAX).map(|index| refund_part_id(id, index));
+        let ids = (0..=usize::MAX).map(|index| refund_entry_id(id, index));
         ids.map_while(|id| self.approved_entry(id, from)).map(|(_, entry)| entry).collect()
     }
 

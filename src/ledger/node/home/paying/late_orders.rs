@@ -35,14 +35,14 @@ pub(in crate::ledger::node::home) struct LateOrders {
 impl LateOrders {
     /// Marks an order that was just refused for the first time, unless it has no reference.
     pub(super) fn mark(&mut self, legs: &[Leg]) {
-        if payers(legs).all(|part| reference_of(part).is_none()) {
+        if payers(legs).all(|share| reference_of(share).is_none()) {
             return;
         }
 
-        for part in payers(legs) {
-            self.marked.insert(id_of(part));
-            self.by_reference.extend(reference_of(part).map(|reference| (reference, id_of(part))));
-            self.by_age.push_back((id_of(part), reference_of(part)));
+        for share in payers(legs) {
+            self.marked.insert(id_of(share));
+            self.by_reference.extend(reference_of(share).map(|reference| (reference, id_of(share))));
+            self.by_age.push_back((id_of(share), reference_of(share)));
         }
 
         while self.by_age.len() > MARKS_MAX
@@ -57,8 +57,8 @@ impl LateOrders {
 
     /// Returns true if a copy of this order may be tried again with a new id. That needs all its marks.
     pub(super) fn is_marked(&self, legs: &[Leg]) -> bool {
-        payers(legs).all(|part| self.marked.contains(&id_of(part)))
-            && payers(legs).any(|part| reference_of(part).is_some())
+        payers(legs).all(|share| self.marked.contains(&id_of(share)))
+            && payers(legs).any(|share| reference_of(share).is_some())
     }
 
     /// Erases the marks with the ids or the references of these legs.
@@ -68,9 +68,9 @@ impl LateOrders {
             return;
         }
 
-        for part in payers(legs) {
-            self.marked.remove(&id_of(part));
-            if let Some(id) = reference_of(part).and_then(|reference| self.by_reference.remove(&reference)) {
+        for share in payers(legs) {
+            self.marked.remove(&id_of(share));
+            if let Some(id) = reference_of(share).and_then(|reference| self.by_reference.remove(&reference)) {
                 self.marked.remove(&id);
             }
         }
@@ -105,10 +105,10 @@ fn payers(legs: &[Leg]) -> impl Iterator<Item = &Described> {
     legs.iter().flat_map(Leg::payers)
 }
 
-fn id_of(part: &Described) -> PayerId {
-    (part.request.from, part.request.id)
+fn id_of(share: &Described) -> PayerId {
+    (share.request.from, share.request.id)
 }
 
-fn reference_of(part: &Described) -> Option<PayerReference> {
-    Some((part.request.from.whole(), part.details.reference_key()?.into()))
+fn reference_of(share: &Described) -> Option<PayerReference> {
+    Some((share.request.from.whole(), share.details.reference_key()?.into()))
 }

@@ -32,8 +32,8 @@ impl Home {
             parts.extend(entries.iter().enumerate().filter(is_shown).map(|(_, entry)| *entry));
         }
 
-        let payers = || leg.payers().map(|part| part.request.from);
-        let payees = || leg.parts().map(|part| part.request.to);
+        let payers = || leg.payers().map(|share| share.request.from);
+        let payees = || leg.shares().map(|share| share.request.to);
         let balance = waiter.gets_balance.then(|| self.balance_of(payers()));
         // The payee's balance is reported only if it is certain. A credit at another site counts only with its block,
         // and a frozen account may forward the money (C2).
@@ -142,8 +142,8 @@ impl Home {
     /// `unsettled` lists the leg's payments that are in no block yet.
     fn accounts_of(&self, leg: &Leg, unsettled: &[PaymentPart]) -> Vec<ReceiptAccount> {
         let whole = |part| self.local.bank.whole_of(part);
-        let payers = leg.parts().map(|part| (whole(part.request.from), true));
-        let payees = leg.parts().map(|part| (whole(part.request.to), false));
+        let payers = leg.shares().map(|share| (whole(share.request.from), true));
+        let payees = leg.shares().map(|share| (whole(share.request.to), false));
 
         let row = |(account, is_payer)| {
             let mut balance = Some(self.balance_without_packs(account)).filter(|balance| !balance.parts.is_empty())?;

@@ -12,18 +12,18 @@ use super::earlier::{Earlier, Recognized};
 use super::known_ids::KnownIds;
 use crate::ledger::node::home::references::References;
 use crate::ledger::node::home::{LocalBank, holds};
-use crate::ledger::requests::payment_parts::pays;
+use crate::ledger::requests::payment_entries::pays;
 use crate::ledger::{Answer, Described, Leg, Memory, PaymentPart, Source, Used};
 use crate::types::sum;
 
 impl Leg {
     /// Returns the request of this leg that has the payer and the payee of an entry, at whichever site.
-    pub(super) fn part_for(&self, entry: &PaymentPart) -> Option<&Described> {
-        self.parts().find(|part| entry.is_between(part.request.from, part.request.to))
+    pub(super) fn share_for(&self, entry: &PaymentPart) -> Option<&Described> {
+        self.shares().find(|share| entry.is_between(share.request.from, share.request.to))
     }
 
     pub(super) fn is_paid_by(&self, entries: &[PaymentPart]) -> bool {
-        let named = self.parts().map(|part| (part.request.from, part.request.to));
+        let named = self.shares().map(|share| (share.request.from, share.request.to));
         pays(entries, named, self.payment.request.amount, self.least_paid())
     }
 }
@@ -48,7 +48,7 @@ impl Comparison<'_> {
 
     /// Returns the entries of one payment for which payers of a leg have used its reference, in the order of their log.
     fn uses_of(&self, leg: &Leg) -> Result<Vec<Used>, Answer> {
-        let uses = leg.payers().filter_map(|part| self.references.earlier_use(self.local, part).transpose());
+        let uses = leg.payers().filter_map(|share| self.references.earlier_use(self.local, share).transpose());
         let mut uses: Vec<_> = uses.collect::<Result<_, _>>()?;
 
         let payment_of = |used: &Used| (used.id, self.local.bank.home_of(used.from));
@@ -83,7 +83,7 @@ impl Comparison<'_> {
 
         let paid = sum(entries.iter().map(|entry| entry.amount));
         let has_entries = match may_lack_entries {
-            true => paid <= request.amount && leg.part_for(&entries[0]).is_some(),
+            true => paid <= request.amount && leg.share_for(&entries[0]).is_some(),
             // The second condition catches a retry that omits one of the original payers. It would otherwise be told
             // that part of the price is still unpaid.
             false => leg.is_paid_by(&entries) && paid >= first.total.min(request.amount),

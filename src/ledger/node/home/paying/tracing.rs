@@ -11,7 +11,7 @@ use crate::ledger::node::home::holds::HoldLists;
 use crate::ledger::node::home::{Clock, LocalBank};
 use crate::ledger::node::outcome::{Content, Lookup, Outcome};
 use crate::ledger::refusal::Refusal;
-use crate::ledger::requests::payment_parts::parts_around;
+use crate::ledger::requests::payment_entries::entries_around;
 use crate::ledger::{Action, Approval, Found, Memory, Operation, Request, SettledAt, Verdict};
 use crate::types::{AccountId, TransferId};
 
@@ -60,7 +60,7 @@ impl Tracer<'_> {
         tracing.searched_accounts = accounts.end;
 
         let is_complete = self.memory.accounts_len() <= accounts.end;
-        is_complete.then(|| std::mem::take(&mut tracing.found).into_values().map(|one| self.with_parts(one)).collect())
+        is_complete.then(|| std::mem::take(&mut tracing.found).into_values().map(|one| self.with_shares(one)).collect())
     }
 
     /// Returns the remembered holds with an id. If a hold lists several payers, each payer that contributes nothing has
@@ -81,16 +81,16 @@ impl Tracer<'_> {
 
         traces.extend(payers.into_iter().filter_map(|payer| {
             let (content, outcome) = find(payer)?;
-            Some(self.with_parts(self.found_entry(id, payer, content, outcome).1))
+            Some(self.with_shares(self.found_entry(id, payer, content, outcome).1))
         }));
         traces
     }
 
     /// Adds each payer's share of an unsettled payment. The shares of a settled payment are in its block.
-    fn with_parts(&self, found: Found) -> Found {
+    fn with_shares(&self, found: Found) -> Found {
         let Verdict::Approved(Approval { seq, .. }) = found.verdict else { return found };
         Found {
-            parts: parts_around(seq, |seq| self.local.unsettled_entry(seq).copied(), self.local.book.extras()),
+            parts: entries_around(seq, |seq| self.local.unsettled_entry(seq).copied(), self.local.book.extras()),
             ..found
         }
     }
@@ -119,9 +119,9 @@ impl Tracer<'_> {
     fn found_pending(&self, id: TransferId, payer: AccountId) -> Option<Found> {
         let (number, position) = self.pending.find(payer, id)?;
         let leg = &self.pending.get(number)?.order.legs[position];
-        let part = leg.parts().find(|part| part.request.from == payer)?;
-        let request = Request { amount: self.ids.refused_amount(leg, part), ..part.request };
-        Some(Found::new(id, &request.action(Some(&part.details)), Verdict::Pending))
+        let share = leg.shares().find(|share| share.request.from == payer)?;
+        let request = Request { amount: self.ids.refused_amount(leg, share), ..share.request };
+        Some(Found::new(id, &request.action(Some(&share.details)), Verdict::Pending))
     }
 
     fn found_expired(&self, id: TransferId, account: AccountId) -> Found {

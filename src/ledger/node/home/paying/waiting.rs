@@ -234,7 +234,7 @@ impl Home {
     /// Their amounts and the rights of their clients were checked in the bank's own unit. A retry is checked in the new
     /// one.
     pub(in crate::ledger::node::home) fn reject_pending_in_unit(&mut self, step: &mut Step, further: FurtherUnit) {
-        let of_unit = self.pending.numbers_with(|part| further.covers(part.request.from));
+        let of_unit = self.pending.numbers_with(|share| further.covers(share.request.from));
         step.actions.reply_all(&self.pending.remove_all(of_unit), &Answer::Busy);
     }
 }

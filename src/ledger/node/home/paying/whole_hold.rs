@@ -95,7 +95,7 @@ impl Home {
     /// Returns true if a hold with further payers was made after its leg was prepared. The next attempt brings them.
     fn has_missed_payers(&self, leg: &Leg) -> bool {
         let (HoldEnd::NotFound, Some(id)) = (&leg.hold_end, leg.payment.details.from_hold) else { return false };
-        let listed: Vec<_> = leg.parts().map(|part| part.request.from).collect();
+        let listed: Vec<_> = leg.shares().map(|share| share.request.from).collect();
         let HoldLookup::Known(payers) = self.payers_of_hold(id, &listed) else { return false };
         payers.iter().any(|payer| !listed.contains(&payer.account))
     }
@@ -111,7 +111,7 @@ impl Home {
             return false;
         }
 
-        let own = leg.parts().filter_map(|part| self.earlier_entry(part, request.id)).min_by_key(|entry| entry.seq);
+        let own = leg.shares().filter_map(|share| self.earlier_entry(share, request.id)).min_by_key(|entry| entry.seq);
         let Some(own) = own else { return false };
 
         let is_marked = |account: AccountId, held: Amount| {
@@ -124,25 +124,25 @@ impl Home {
         }
 
         let has_paid_first = |payer: &UnlistedPayer| {
-            self.earlier_entry(&payer.part, own.id).is_some_and(|entry| {
+            self.earlier_entry(&payer.share, own.id).is_some_and(|entry| {
                 // A payer that leaves money in the hold needs no later one, so those would be separate charges.
                 let is_same_charge = entry.id == own.id && (entry.amount == payer.held || own.amount == Amount::ZERO);
                 is_same_charge && entry.seq < own.seq && entry.amount > Amount::ZERO
             })
         };
-        hold.unlisted
-            .iter()
-            .any(|payer| is_marked(payer.part.request.from, payer.held) || hold.lists_holder() && has_paid_first(payer))
+        hold.unlisted.iter().any(|payer| {
+            is_marked(payer.share.request.from, payer.held) || hold.lists_holder() && has_paid_first(payer)
+        })
     }
 
     /// Returns the entry that a payer has made under this id, or else under the reference of the request.
-    fn earlier_entry(&self, part: &Described, id: TransferId) -> Option<EarlierEntry> {
+    fn earlier_entry(&self, share: &Described, id: TransferId) -> Option<EarlierEntry> {
         let by_id = || {
-            let (content, outcome) = self.memory.find_own(self.local.bank.balances(), (id, part.request.from))?;
+            let (content, outcome) = self.memory.find_own(self.local.bank.balances(), (id, share.request.from))?;
             Some(EarlierEntry { id, seq: outcome.seq()?, amount: content.amount() })
         };
         by_id().or_else(|| {
-            let used = self.references.earlier_use(&self.local, part).ok()??;
+            let used = self.references.earlier_use(&self.local, share).ok()??;
             Some(EarlierEntry { id: used.id, seq: used.seq, amount: used.amount })
         })
     }
@@ -163,18 +163,19 @@ impl Home {
     fn with_needed_payers(&self, leg: &Leg) -> Leg {
         let Described { request: Request { id, amount: price, .. }, ref details, .. } = leg.payment;
         let (Some(hold), Some(hold_id)) = (leg.hold_end.shared(), details.from_hold) else { return leg.clone() };
-        let open_amount = |part: &Described| self.local.open_hold((part.request.from, hold_id)).map(|held| held.amount);
+        let open_amount =
+            |share: &Described| self.local.open_hold((share.request.from, hold_id)).map(|held| held.amount);
 
         // For a retry, the entries of its first attempt stand for the money in the hold.
-        let paid = |part: &Described| self.earlier_entry(part, id).map(|entry| entry.amount);
-        let is_retry = leg.parts().any(|part| paid(part).is_some());
-        let mut rest = price.saturating_sub(sum(leg.parts().filter_map(|part| paid(part).or(open_amount(part)))));
+        let paid = |share: &Described| self.earlier_entry(share, id).map(|entry| entry.amount);
+        let is_retry = leg.shares().any(|share| paid(share).is_some());
+        let mut rest = price.saturating_sub(sum(leg.shares().filter_map(|share| paid(share).or(open_amount(share)))));
         let mut has_holder = hold.lists_holder();
 
         let mut whole = leg.clone();
         let mut unlisted = Vec::new();
         for payer in &hold.unlisted {
-            let open = open_amount(&payer.part);
+            let open = open_amount(&payer.share);
             let is_needed = (rest > Amount::ZERO || !has_holder) && whole.others.len() + 1 < PAYERS_MAX;
 
             // A release uses its reference only for holders, so its listed payers need not show that it is a retry.
@@ -185,13 +186,13 @@ impl Home {
             }
 
             // The deadline of the leg may have changed since it was prepared (R20).
-            whole.others.push(Described { until: leg.payment.until, ..payer.part.clone() });
+            whole.others.push(Described { until: leg.payment.until, ..payer.share.clone() });
             whole.tells_balance &= payer.may_read;
 
             // A retry may name the successor of the payee, and is then recognized by this copy (C12).
             if let Some(first) = &mut whole.first_attempt {
-                let request = Request { to: first.payment.request.to, ..payer.part.request };
-                first.others.push(Described { request, ..payer.part.clone() });
+                let request = Request { to: first.payment.request.to, ..payer.share.request };
+                first.others.push(Described { request, ..payer.share.clone() });
             }
 
             rest = rest.saturating_sub(open.unwrap_or_default());

@@ -124,7 +124,7 @@ impl Claims {
         let mut is_clear = true;
         let mut own_refunds = Reserved::default();
 
-        for (leg, refund) in order.parts() {
+        for (leg, refund) in order.shares() {
             let Some(sale) = RefundedSale::of(refund) else { continue };
             if let Err(objection) = check_refunds_elsewhere(local, refunds, refund, sale, &mut own_refunds) {
                 return ClaimVerdict::Fails { leg, objection };
@@ -160,7 +160,7 @@ impl Claims {
         pending: &mut PendingOrders,
         number: ArrivalNumber,
     ) -> Option<ClaimChange> {
-        let sales = pending.get(number)?.order.parts().filter_map(|(_, part)| RefundedSale::of(part));
+        let sales = pending.get(number)?.order.shares().filter_map(|(_, share)| RefundedSale::of(share));
         let sales: BTreeSet<_> = sales.filter(|sale| !local.is_home_of(sale.payee)).collect();
         if sales.is_empty() {
             return None;

@@ -12,7 +12,7 @@ use crate::ledger::node::home::paying::rules::Objection;
 use crate::ledger::node::home::schedules::{expired_account_grounds, with_reversed_mark};
 use crate::ledger::node::home::successors::judged_payee;
 use crate::ledger::refusal::Refusal;
-use crate::ledger::requests::split::refund_part_id;
+use crate::ledger::requests::split::refund_entry_id;
 use crate::ledger::{Action, Answer, Described, Details, Entry, Leg, Memory, Operation, Paid, Request, SettledAt};
 use crate::types::{AccountId, Amount, Height, Seq, TransferId, sum};
 
@@ -87,7 +87,7 @@ impl<'a> Refunds<'a> {
         let mut refusal = Refusal::UnknownPayment;
         let mut closed = None;
 
-        for refund in leg.parts().rev() {
+        for refund in leg.shares().rev() {
             let Some(refundable) = self.left_after_own_refunds(refund, own_refunds)? else { continue };
             refusal = Refusal::RefundTooLarge { left: None };
             let amount = refundable.min(left);
@@ -103,7 +103,7 @@ impl<'a> Refunds<'a> {
                 continue;
             }
 
-            let request = Request { id: refund_part_id(whole.id, entries.len()), amount, ..refund.request };
+            let request = Request { id: refund_entry_id(whole.id, entries.len()), amount, ..refund.request };
             // Only the first entry has the reference, because an account can use a reference only once.
             let reference = if entries.is_empty() { refund.details.reference.clone() } else { None };
             entries.push(Described {
@@ -128,7 +128,7 @@ impl<'a> Refunds<'a> {
 
     /// Returns what the payers that a refund names can still get back, or `None` if this home cannot tell now.
     pub(in crate::ledger::node::home) fn left_for(&self, leg: &Leg) -> Option<Amount> {
-        leg.parts().try_fold(Amount::ZERO, |left, refund| {
+        leg.shares().try_fold(Amount::ZERO, |left, refund| {
             Some(sum(self.left_to_refund(refund).ok()?.into_iter().chain([left])))
         })
     }
@@ -145,8 +145,8 @@ impl<'a> Refunds<'a> {
             return None;
         }
 
-        let (_, to, _) = action.parts();
-        let refund = leg.parts().find(|part| part.request.to == to && part.details.replaces == details.replaces)?;
+        let (_, to, _) = action.triplet();
+        let refund = leg.shares().find(|share| share.request.to == to && share.details.replaces == details.replaces)?;
         with_reversed_mark(self.local, action, details, self.find_refundable(refund)?.pack_mark?)
     }
 

@@ -112,7 +112,7 @@ impl References {
                 let used = || {
                     // A payment has one entry for each payer. They are adjacent, and their sum is its total.
                     let around = run.operations[index.saturating_sub(PAYERS_MAX)..].iter().take(2 * PAYERS_MAX);
-                    let around = around.map(|one| (one.id, one.parts().1, one.parts().2));
+                    let around = around.map(|one| (one.id, one.triplet().1, one.triplet().2));
                     Used { height: Some(height), ..Used::new(seq, operation, details).among(around) }
                 };
 

@@ -25,8 +25,8 @@ fn described(block: &Block) -> impl Iterator<Item = (Entry, Details)> {
     block.entries().filter_map(|(entry, _, details)| Some((entry, details?.clone())))
 }
 
-fn parts(entry: &Entry) -> (AccountId, AccountId, Amount) {
-    entry.operation.parts()
+fn triplet(entry: &Entry) -> (AccountId, AccountId, Amount) {
+    entry.operation.triplet()
 }
 
 impl Site {
@@ -55,20 +55,20 @@ impl Site {
         let payments: Payments = blocks.iter().flat_map(|block| described(block)).collect();
         let used = details.reference.as_ref().and_then(|reference| {
             let is_match = |(entry, details): &&(Entry, Details)| {
-                parts(entry).0 == from && details.reference.as_ref() == Some(reference)
+                triplet(entry).0 == from && details.reference.as_ref() == Some(reference)
             };
             let (entry, details) = payments.iter().find(is_match)?;
             Some(Used { height: Some(Height(1)), ..Used::new(entry.seq, &entry.operation, details) })
         });
         let payment = details.refund_of.and_then(|payment| {
-            let is_match = |entry: &Entry| entry.operation.id == payment && parts(entry).1 == from;
+            let is_match = |entry: &Entry| entry.operation.id == payment && triplet(entry).1 == from;
             blocks.iter().flat_map(|block| block.entries().map(|(entry, ..)| entry)).find(is_match)
         });
         let paid = payment.map(|entry| {
             let refunds = || payments.iter().filter(|(_, other)| other.refund_of == details.refund_of);
-            let refunded = Amount::new(refunds().map(|(entry, _)| parts(entry).2.units()).sum());
+            let refunded = Amount::new(refunds().map(|(entry, _)| triplet(entry).2.units()).sum());
             let by_this = refunds().any(|(entry, _)| entry.operation.id == id);
-            Paid { by: parts(&entry).0, amount: parts(&entry).2, refunded, by_this, pack_mark: None }
+            Paid { by: triplet(&entry).0, amount: triplet(&entry).2, refunded, by_this, pack_mark: None }
         });
         Past { reached, used, paid }
     }
@@ -81,7 +81,7 @@ impl Site {
         let payments = self.payments();
         let entry =
             payments.iter().find(|(entry, _)| entry.seq == approval.seq).expect("it is in the chain or the log");
-        assert_eq!((parts(&entry.0).1, parts(&entry.0).2), (request.to, request.amount));
+        assert_eq!((triplet(&entry.0).1, triplet(&entry.0).2), (request.to, request.amount));
         assert_eq!(entry.1, described.details);
     }
 
@@ -161,7 +161,7 @@ fn a_reference_is_paid_once_and_refunds_never_exceed_their_payment_whatever_is_f
         for (entry, details) in site.payments() {
             assert!(details.reference.is_none_or(|reference| references.insert(reference)), "seed {seed}: {entry:?}");
             if let Some(payment) = details.refund_of {
-                *refunded.entry(payment).or_default() += parts(&entry).2.units();
+                *refunded.entry(payment).or_default() += triplet(&entry).2.units();
             }
         }
         for (payment, amount) in &site.paid {

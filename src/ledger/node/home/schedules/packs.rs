@@ -61,7 +61,7 @@ pub(in crate::ledger::node::home) fn with_reversed_mark(
     details: &Details,
     refunded: PackMark,
 ) -> Option<Details> {
-    let (from, to, _) = action.parts();
+    let (from, to, _) = action.triplet();
     let loaded = details.refunded_payee(from).whole();
     let has_the_pack = loaded == from.whole() || successors::last_successor(local, loaded) == Some(from.whole());
     let (reversed, part) = match refunded {

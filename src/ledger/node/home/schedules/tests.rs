@@ -411,9 +411,9 @@ fn a_checkpoint_has_rules_ends_and_refills() {
         let opening = OPENING.iter().chain(&[("shop@B", 0)]).map(|(name, units)| (account(name), Amount::new(*units)));
         let genesis = Genesis::new(NODES.map(node), opening).unwrap().in_unit("kWh:0".parse().unwrap());
         let bank = sites.running("B").bank();
-        let parts = Checkpoint::parts(bank, &Memory::new(10), &SettledAt::default(), (Seq(0), Height(0)), 2);
+        let pieces = Checkpoint::pieces(bank, &Memory::new(10), &SettledAt::default(), (Seq(0), Height(0)), 2);
         let mut bytes = Vec::new();
-        codec::encode_into(&mut bytes, &Checkpoint::joined(parts).unwrap());
+        codec::encode_into(&mut bytes, &Checkpoint::joined(pieces).unwrap());
         let mut checkpoint = codec::decode::<Checkpoint>(&bytes).unwrap();
         assert_eq!(checkpoint.bank(&genesis).as_ref(), Ok(bank));
         assert_eq!(checkpoint.at.first_entry_ms.take(), Some(NOON));

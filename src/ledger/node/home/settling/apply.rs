@@ -275,13 +275,13 @@ impl Home {
         self.checkpoints.is_saving()
     }
 
-    /// Writes the next part of the checkpoint. A part is small enough not to delay clients, and goes to the disk
+    /// Writes the next piece of the checkpoint. A piece is small enough not to delay clients, and goes to the disk
     /// together with another write.
     pub fn save(&mut self) -> Vec<Effect<HomeAction>> {
         if self.is_halted() {
             self.checkpoints.abandon();
         }
-        let part = self.checkpoints.next_part(&self.local.bank, &self.memory, &self.limits);
-        part.map(Effect::Persist).into_iter().collect()
+        let piece = self.checkpoints.next_piece(&self.local.bank, &self.memory, &self.limits);
+        piece.map(Effect::Persist).into_iter().collect()
     }
 }

@@ -1,4 +1,4 @@
-//! Decides when to write a checkpoint, and writes it in small parts.
+//! Decides when to write a checkpoint, and writes it in small pieces.
 //!
 //! A *checkpoint* is the saved state at one height. It spares a restart from applying the whole chain again. A restart
 //! reads the blocks above that height, and the *tail*: some blocks below it, with the node's latest ids. This file
@@ -154,23 +154,23 @@ impl Checkpoints {
         let entries = local.bank.entries();
         let now = Progress { height: local.bank.height(), own: local.bank.watermark(local.me), entries };
         let tail = if is_limited { now } else { self.tail(now, limits.ids_remembered_max as u64, settled_at) };
-        let rows_max = limits.checkpoint_part_rows;
+        let rows_max = limits.checkpoint_piece_rows;
         self.saving = Some(Saving::new(&local.bank, memory, settled_at, (tail.own, tail.height), rows_max));
 
         self.saved = entries;
         self.bytes.0 = 0;
         self.blocks.0 = 0;
-        self.next_part(&local.bank, memory, limits)
+        self.next_piece(&local.bank, memory, limits)
     }
 
-    /// Returns the next part of the checkpoint that is being written.
-    pub(super) fn next_part(&mut self, bank: &Bank, memory: &Memory, limits: &HomeLimits) -> Option<Record> {
+    /// Returns the next piece of the checkpoint that is being written.
+    pub(super) fn next_piece(&mut self, bank: &Bank, memory: &Memory, limits: &HomeLimits) -> Option<Record> {
         let saving = self.saving.as_mut()?;
-        saving.copy_rows(bank, memory, limits.checkpoint_part_rows);
-        let parts = saving.take_parts();
+        saving.copy_rows(bank, memory, limits.checkpoint_piece_rows);
+        let pieces = saving.take_pieces();
         let complete = saving.is_complete();
         self.saving.take_if(|_| complete);
-        (!parts.is_empty()).then_some(Record::Checkpoint { parts, complete })
+        (!pieces.is_empty()).then_some(Record::Checkpoint { pieces, complete })
     }
 
     pub(super) fn is_saving(&self) -> bool {

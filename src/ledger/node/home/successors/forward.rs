@@ -98,7 +98,7 @@ impl ForwardQueue {
 
         for (entry, _, details) in block.entries() {
             if TransferKind::of(details) == TransferKind::Advance {
-                let (_, debtor, _) = entry.operation.parts();
+                let (_, debtor, _) = entry.operation.triplet();
                 self.note_if_replaced(local, debtor);
             }
         }

@@ -48,7 +48,7 @@ fn assert_matches_ordered_map(accounts: &[&str]) {
             let key = (TransferId::from(u128::from(id)), account);
             if entropy.below(12) > 0 {
                 let to = credited[usize::try_from(entropy.below(credited.len() as u64)).unwrap()];
-                let content = Content::new(&Action::of_parts(account, to, Amount::new(entropy.below(9))), None);
+                let content = Content::new(&Action::of_triplet(account, to, Amount::new(entropy.below(9))), None);
                 let seq = if entropy.below(3) == 0 { entropy.below(100) } else { step };
                 let outcome = match entropy.below(5) {
                     0 => Outcome::Refused(grounds(), seq),

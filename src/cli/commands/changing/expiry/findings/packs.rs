@@ -67,7 +67,7 @@ impl Search<'_> {
                 if let Some(PackMark::Load(End::At(expires_ms))) = details.and_then(Details::pack_mark)
                     && is_wrong_date(expires_ms, first_ms)
                 {
-                    let (_, payee, _) = entry.operation.parts();
+                    let (_, payee, _) = entry.operation.triplet();
                     loads.entry(payee.whole()).or_default().insert((height, entry.operation.id));
                 }
             }

@@ -100,7 +100,7 @@ impl Search<'_> {
             let &Schedule::Renewal(end_ms) = details?.schedule.as_deref()? else { return None };
             let dated_ms = time_ms.filter(|ms| (lag.from_ms..lag.to_ms).contains(ms))?;
             let real_ms = dated_ms.saturating_add(lag.by_ms).min(self.bank_ms);
-            let (_, payee, _) = entry.operation.parts();
+            let (_, payee, _) = entry.operation.triplet();
             Some((payee.whole(), Renewal { dated_ms, real_ms, end_ms }))
         });
         Ok(renewals.collect())

@@ -85,7 +85,7 @@ impl SinceLoss {
         while let Some(blocks) = pages.next().await? {
             for block in blocks {
                 for (entry, time_ms, details) in block.entries() {
-                    let (account, payee, amount) = entry.operation.parts();
+                    let (account, payee, amount) = entry.operation.triplet();
                     earlier
                         .scheduled_ms
                         .extend(details.and_then(|one| Scheduled::changed_by(account, one)).zip(time_ms));

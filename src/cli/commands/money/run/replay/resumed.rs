@@ -11,11 +11,11 @@ use crate::ledger::{Approval, Details, Operation};
 use crate::types::{AccountId, TransferId, sum};
 
 /// The key of a line, one of its payers, and the payee.
-type LinePart = (u128, AccountId, AccountId);
+type LineShare = (u128, AccountId, AccountId);
 
 /// A search of the chain for later payments of the same lines.
 pub(super) struct ResumedLines<'a> {
-    rows: BTreeMap<LinePart, Vec<&'a LostApproval>>,
+    rows: BTreeMap<LineShare, Vec<&'a LostApproval>>,
     /// The receipts of the later payments, by the id of the row.
     found: BTreeMap<TransferId, Receipt>,
 }
@@ -34,7 +34,7 @@ impl<'a> ResumedLines<'a> {
     /// Records a payment since the loss, if it continues the line of a row.
     pub(super) fn record(&mut self, payment: &Operation, details: Option<&Details>, approval: Approval) {
         let id = payment.id;
-        let (from, to, amount) = payment.parts();
+        let (from, to, amount) = payment.triplet();
         let reference = details.and_then(|details| details.reference.as_deref());
         // `members lost` gives a reference to each row without one, so only the payment's own reference can differ.
         let is_same_line = |row: &LostApproval| {

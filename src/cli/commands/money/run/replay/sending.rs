@@ -10,7 +10,7 @@ use crate::client::{
     AccountRequest, CheckedLeg, Client, ClientError, Delivery, Outcome, Receipt, Refusal, Transfer, Unknown, Why,
 };
 use crate::input::approvals::ApprovalKind;
-use crate::ledger::split::refund_part_id;
+use crate::ledger::split::refund_entry_id;
 use crate::ledger::{AccountState, Details, PaymentPart, Price, Refill, Schedule, Wait};
 use crate::types::Amount;
 use crate::wire::client::{FailureCode, ReadLevel};
@@ -35,7 +35,7 @@ impl ReplayRow {
         }
         let payment = |(index, PaymentPart { from, to, amount }): (usize, PaymentPart)| match is_refund && index > 0 {
             true => leg_of(
-                Transfer(refund_part_id(id, index), from, to, amount),
+                Transfer(refund_entry_id(id, index), from, to, amount),
                 Details { reference: None, ..details.clone() },
             ),
             false => leg_of(Transfer(id, from, to, amount), details.clone()),
@@ -246,7 +246,7 @@ impl RowSender {
             };
             let reference = Some(format!("surplus {} of {id}", index + 1).into());
             let details = Details { reference, refund_of: Some(id), ..Details::default() };
-            let refund = leg_of(Transfer(refund_part_id(id, index + 1), part.to, part.from.whole(), surplus), details);
+            let refund = leg_of(Transfer(refund_entry_id(id, index + 1), part.to, part.from.whole(), surplus), details);
             match self.pay(std::slice::from_ref(&refund)).await.pop() {
                 Some(Ok(refunded)) if refunded.is_approved() => {
                     receipt.paid = receipt.paid.and_then(|paid| paid.checked_sub(surplus));

@@ -308,7 +308,7 @@ fn t3_a_limited_site_repays_in_entries_of_at_most_its_daily_limit() {
 
         let mut site = site.limited_to(daily);
         site.home.apply(&block);
-        let repaid: Vec<_> = site.home.log().map(|repayment| repayment.parts().2.units()).collect();
+        let repaid: Vec<_> = site.home.log().map(|repayment| repayment.triplet().2.units()).collect();
         assert_eq!((repaid, site.state()), (portions, [10, 0, 30]), "{daily}");
     }
 }

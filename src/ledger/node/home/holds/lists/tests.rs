@@ -13,8 +13,8 @@ fn leg(id: u128, payers: &[&str], amount: u64, details: &Details) -> Leg {
 
 /// Decides a leg whose references the index does not know.
 fn submit(home: &mut Home, mut leg: Leg) -> String {
-    for part in leg.parts_mut() {
-        part.past.reached = home.bank().height();
+    for share in leg.shares_mut() {
+        share.past.reached = home.bank().height();
     }
     outcomes(&home.submit_legs([ticket(0)], &[leg], false)).concat()
 }

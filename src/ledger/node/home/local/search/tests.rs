@@ -72,12 +72,12 @@ fn l16_a_search_for_one_payer_has_the_whole_payment_and_all_parts_of_its_refund(
     Sites::run(&[("promo@A", 2), ("ann@A", 10), ("line@A", 0), ("till@A", 0)], |sites| {
         sites.change("A", Change::Level(LEVEL_WITH_KEYS));
         let leg = |id, pairs: &[(&str, &str)], details: Details| {
-            let mut parts = pairs.iter().map(|(from, to)| {
-                let part = payment(id, from, 5, details.clone());
-                Described { request: Request { to: account(to), ..part.request }, ..part }
+            let mut shares = pairs.iter().map(|(from, to)| {
+                let share = payment(id, from, 5, details.clone());
+                Described { request: Request { to: account(to), ..share.request }, ..share }
             });
-            let first = parts.next().unwrap();
-            Leg { others: parts.collect(), ..first.into() }
+            let first = shares.next().unwrap();
+            Leg { others: shares.collect(), ..first.into() }
         };
         let home = sites.at("A");
         let reached = home.bank().height();
@@ -85,8 +85,8 @@ fn l16_a_search_for_one_payer_has_the_whole_payment_and_all_parts_of_its_refund(
         let back = Details { refund_of: Some(1.into()), ..named("void") };
         let void = leg(2, &["promo@A", "ann@A"].map(|payer| ("till@A", payer)), back);
         for mut leg in [sale, void] {
-            for part in leg.parts_mut() {
-                part.past.reached = reached;
+            for share in leg.shares_mut() {
+                share.past.reached = reached;
             }
             assert_eq!(outcomes(&home.submit_legs([ticket(0)], &[leg], false)), ["approved"]);
         }
@@ -95,9 +95,9 @@ fn l16_a_search_for_one_payer_has_the_whole_payment_and_all_parts_of_its_refund(
         assert_eq!(seqs(home, &of_line), [1, 2, 3]);
         assert_eq!(seqs(home, &LogQuery { with_refunds: true, ..of_line }), [1, 2, 3, 4, 5]);
 
-        let parts = home.search_log(&LogQuery::any_of([LogKey::Name("void".into())])).entries;
+        let entries = home.search_log(&LogQuery::any_of([LogKey::Name("void".into())])).entries;
         assert_eq!(
-            parts.iter().map(|part| (part.seq.0, part.operation.id)).collect::<Vec<_>>(),
+            entries.iter().map(|entry| (entry.seq.0, entry.operation.id)).collect::<Vec<_>>(),
             [(4, 2.into()), (5, 2.into())]
         );
     });

@@ -488,9 +488,9 @@ fn p12_a_checkpoint_keeps_the_loads() {
         let opening = OPENING.iter().chain(&[("shop@B", 0)]).map(|(name, units)| (account(name), Amount::new(*units)));
         let genesis = Genesis::new(NODES.map(node), opening).unwrap().in_unit("kWh:0".parse().unwrap());
         let bank = sites.running("A").bank();
-        let parts = Checkpoint::parts(bank, &Memory::new(10), &SettledAt::default(), (Seq(0), Height(0)), 1);
+        let pieces = Checkpoint::pieces(bank, &Memory::new(10), &SettledAt::default(), (Seq(0), Height(0)), 1);
         let mut bytes = Vec::new();
-        codec::encode_into(&mut bytes, &Checkpoint::joined(parts).unwrap());
+        codec::encode_into(&mut bytes, &Checkpoint::joined(pieces).unwrap());
         assert_eq!(codec::decode::<Checkpoint>(&bytes).unwrap().bank(&genesis).as_ref(), Ok(bank));
     });
 }

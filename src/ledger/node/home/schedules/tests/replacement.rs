@@ -299,8 +299,8 @@ fn c10_a_checkpoint_keeps_the_namings() {
         let opening = OPENING.iter().chain(&[("shop@B", 0)]).map(|(name, units)| (account(name), Amount::new(*units)));
         let genesis = Genesis::new(NODES.map(node), opening).unwrap().in_unit("kWh:0".parse().unwrap());
         let bank = sites.running("A").bank();
-        let parts = Checkpoint::parts(bank, &Memory::new(1), &SettledAt::default(), (Seq(0), Height(0)), 1);
-        let restored = Checkpoint::joined(parts).unwrap().bank(&genesis).unwrap();
+        let pieces = Checkpoint::pieces(bank, &Memory::new(1), &SettledAt::default(), (Seq(0), Height(0)), 1);
+        let restored = Checkpoint::joined(pieces).unwrap().bank(&genesis).unwrap();
         assert_eq!(restored.named_ms_unless_redated(account(OLD), account(NEW)), Some(NOON));
     });
 }

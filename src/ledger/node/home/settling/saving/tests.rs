@@ -10,8 +10,8 @@ use crate::types::Amount;
 /// Returns the checkpoint in these effects, and its position.
 fn checkpoint(effects: &[Effect<HomeAction>]) -> Option<(usize, Checkpoint)> {
     effects.iter().enumerate().find_map(|(place, effect)| match effect {
-        Effect::Persist(Record::Checkpoint { parts, complete: true }) => {
-            Some((place, Checkpoint::joined(parts.clone()).unwrap()))
+        Effect::Persist(Record::Checkpoint { pieces, complete: true }) => {
+            Some((place, Checkpoint::joined(pieces.clone()).unwrap()))
         }
         _ => None,
     })
@@ -164,7 +164,7 @@ fn a_checkpoint_written_in_steps_matches_its_height_despite_later_changes() {
         settle_at_entries: None,
         checkpoint_entries: 14,
         ids_remembered_max: 4,
-        checkpoint_part_rows: 6,
+        checkpoint_piece_rows: 6,
         ..HomeLimits::default()
     };
     let (mut home, _) = Home::new(node("A"), 2, limits, HomeStart { memory: Memory::new(32), ..start() }).unwrap();
@@ -179,7 +179,7 @@ fn a_checkpoint_written_in_steps_matches_its_height_despite_later_changes() {
     };
     let saved = |effects: Vec<Effect<HomeAction>>| {
         effects.into_iter().find_map(|effect| match effect {
-            Effect::Persist(Record::Checkpoint { parts, complete }) => Some((parts, complete)),
+            Effect::Persist(Record::Checkpoint { pieces, complete }) => Some((pieces, complete)),
             _ => None,
         })
     };
@@ -201,10 +201,10 @@ fn a_checkpoint_written_in_steps_matches_its_height_despite_later_changes() {
     }
     assert!(turns >= 3 && records.len() > 3, "{turns} turns, {} records", records.len());
     assert!(records.iter().map(|(_, complete)| *complete).eq((1..=records.len()).map(|n| n == records.len())));
-    let parts: Vec<_> = records.into_iter().flat_map(|(parts, _)| parts).collect();
-    let tail = (parts[0].at.tail_seq, parts[0].at.tail);
-    let mut found = Checkpoint::joined(parts).unwrap();
-    let whole = Checkpoint::parts(then.bank(), &then.memory, &then.settled_at, tail, usize::MAX);
+    let pieces: Vec<_> = records.into_iter().flat_map(|(pieces, _)| pieces).collect();
+    let tail = (pieces[0].at.tail_seq, pieces[0].at.tail);
+    let mut found = Checkpoint::joined(pieces).unwrap();
+    let whole = Checkpoint::pieces(then.bank(), &then.memory, &then.settled_at, tail, usize::MAX);
     let mut whole = Checkpoint::joined(whole).unwrap();
     assert!(found.approvals.len() < whole.approvals.len(), "some were forgotten before their turn");
     found.tidy(&home.memory);

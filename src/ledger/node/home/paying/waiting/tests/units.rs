@@ -258,9 +258,9 @@ fn u3_new_money_counts_in_the_unit_of_its_account() {
 #[test]
 fn u3_a_checkpoint_has_a_total_for_each_unit() {
     let bank = home_with_points().bank().clone();
-    let parts = Checkpoint::parts(&bank, &Memory::new(10), &SettledAt::default(), (Seq(0), Height(0)), 100);
+    let pieces = Checkpoint::pieces(&bank, &Memory::new(10), &SettledAt::default(), (Seq(0), Height(0)), 100);
     let mut bytes = Vec::new();
-    codec::encode_into(&mut bytes, &Checkpoint::joined(parts).unwrap());
+    codec::encode_into(&mut bytes, &Checkpoint::joined(pieces).unwrap());
     let mut checkpoint: Checkpoint = codec::decode(&bytes).unwrap();
     assert_eq!(checkpoint.bank(&genesis()).as_ref(), Ok(&bank));
     assert_keeps_units_apart(&mut home_with(checkpoint.bank(&genesis()).unwrap()));

@@ -7,7 +7,7 @@
 //! [`pays`] tells whether entries are the payment that a request asks for. Sites and clients both go by it.
 
 pub(crate) use super::leg::LeastPaid;
-use super::split::{PaymentPart, refund_part_id};
+use super::split::{PaymentPart, refund_entry_id};
 use crate::ledger::entries::details::Details;
 use crate::ledger::entries::entry::{Action, Operation};
 use crate::ledger::entries::extras::Extras;
@@ -83,7 +83,7 @@ impl RefundRelabeler {
         let id = operation.id;
         let from = operation.account();
         match &mut self.latest {
-            Some(refund) if refund.from == from && id == refund_part_id(refund.id, refund.entries) => {
+            Some(refund) if refund.from == from && id == refund_entry_id(refund.id, refund.entries) => {
                 refund.entries += 1;
                 Some((refund.id, Details { reference: refund.reference.clone(), ..details.clone() }))
             }
@@ -98,7 +98,7 @@ impl RefundRelabeler {
 /// Returns the parts of the payment to which the entry `seq` belongs, or none if that entry is all of it.
 ///
 /// `operation_at` and `extras` are those of one log, or of one run of a block.
-pub(crate) fn parts_around(
+pub(crate) fn entries_around(
     seq: Seq,
     operation_at: impl Fn(Seq) -> Option<Operation>,
     extras: &Extras,
@@ -113,7 +113,7 @@ pub(crate) fn parts_around(
         };
         let belongs = match refunds.relabel(&operation, extras.details(at)) {
             Some((refund, _)) => refund == own.id && from == own.account(),
-            None => operation.id == own.id && to == own.parts().1,
+            None => operation.id == own.id && to == own.triplet().1,
         };
         entries.extend(belongs.then(|| PaymentPart::new(from, to, amount)));
     }
@@ -141,7 +141,7 @@ mod tests {
             let (from, to, amount) = (from.parse().unwrap(), to.parse().unwrap(), Amount::new(*amount));
             Some(Operation { id: *id, action: Action::Transfer { from, to, amount } })
         };
-        let amounts = |seq| parts_around(Seq(seq), operation_at, &extras).into_iter().map(|part| part.amount.units());
+        let amounts = |seq| entries_around(Seq(seq), operation_at, &extras).into_iter().map(|part| part.amount.units());
         (1..=log.len() as u64).map(|seq| amounts(seq).collect()).collect()
     }
 
@@ -197,7 +197,7 @@ mod tests {
             (sale, "ann@A", "shop@A", 20, none()),
             (sale, "line@A", "shop@A", 0, none()),
             (refund, "shop@A", "ann@A", 20, back()),
-            (refund_part_id(refund, 1), "shop@A", "promo@A", 5, back()),
+            (refund_entry_id(refund, 1), "shop@A", "promo@A", 5, back()),
             (nothing, "promo@A", "shop@A", 0, none()),
             (nothing, "ann@A", "shop@A", 0, none()),
             (shared, "ann@A", "shop@A", 1, none()),
