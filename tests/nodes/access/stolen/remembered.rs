@@ -1,7 +1,8 @@
 //! A shop stays limited although its section of the access file is deleted (T8).
 
-use super::Office;
 use super::due_work::has;
+use super::{Office, VOTERS};
+use crate::common::ports::free_address;
 
 const SHOP: &str = "--config north.toml --client-listen 127.0.0.1:0";
 
@@ -42,6 +43,64 @@ async fn t8_a_shop_stays_limited_after_a_restart_until_it_shows_an_unlimited_cer
     office.ok("paxbank invite keys north --unlimited").await;
     office.run("north", SHOP).await;
     office.until(&has("card-2@north", 500)).await;
+}
+
+#[tokio::test]
+async fn t8_a_voter_with_a_new_disk_learns_of_a_limited_shop_before_it_forwards_anything() {
+    let mut office = Office::with_keys().await;
+    let ports = VOTERS.map(|_| free_address());
+    let peers = format!("A={},B={},C={}", ports[0], ports[1], ports[2]);
+    let [a, b, c] = std::array::from_fn(|index| {
+        let (name, port) = (VOTERS[index], &ports[index]);
+        format!(
+            "--id {name} --opening 1000 --peer {peers} --peer-listen {port} --client-listen 127.0.0.1:0
+            --identity keys/{name}.pem --access keys/access.toml --store redb:{name}"
+        )
+    });
+    for (name, flags) in VOTERS.into_iter().zip([&a, &b, &c]) {
+        office.run(name, flags).await;
+    }
+    office.until("paxbank members voters A B C").await;
+    office.until("paxbank invite keys north --daily 200").await;
+    office.run("north", SHOP).await;
+    office.ok("paxbank members add north --deadline 50s; paxbank open card-1@B --wait settled").await;
+    office.ok("paxbank open card-2@north --wait settled").await;
+    office.until("paxbank replace card-1@B card-2@north --at north --wait settled").await;
+
+    // The money waits at B. With the shop off and its section gone, only the other voters know of its limit.
+    office.nodes.remove("north").unwrap().terminate().await;
+    office.until("paxbank transfer A card-1@B 500 --reference top-up --wait settled").await;
+    office.until(&has("card-1@B", 400)).await;
+    office.edit("[site.north]", "[site.south]");
+    office.nodes.remove("A").unwrap().terminate().await;
+    office.run("A", &a).await;
+    office.until("paxbank transfer A C 1 --reference is-back --wait settled").await;
+
+    office.nodes.remove("B").unwrap().terminate().await;
+    office.run("B", &b.replace("redb:B", "redb:new")).await;
+    office.until("paxbank members replace B --yes --deadline 30s").await;
+    office.until("paxbank transfer B C 1 --reference is-back --wait settled").await;
+    office.ok(&has("card-1@B", 400)).await;
+    office.until("paxbank doctor | grep 'cards that it replaced: card-1@B'").await;
+}
+
+#[tokio::test]
+async fn t8_a_limited_shop_gives_its_part_to_a_voter_if_another_shop_has_replaced_the_card() {
+    let mut office = Office::with_keys().await;
+    replace_at_the_shop(&mut office, "--unlimited").await;
+    office.ok("paxbank invite keys south --daily 5000").await;
+    office.run("south", &SHOP.replace("north", "south")).await;
+    office.ok("paxbank members add south --deadline 50s; paxbank open sales@south --wait settled").await;
+
+    // The sale brings some of the card's money to the south, which cannot tell that the north has no limits.
+    office.ok("paxbank open card-3@A; paxbank transfer A card-3@A 800 --wait settled").await;
+    office.until("paxbank transfer card-3@A sales@south 10 --at south --alone --reference sale --wait settled").await;
+    office.until("paxbank replace card-3@A card-2@north --at north --wait settled").await;
+    office.until(&has("card-2@north", 790)).await;
+
+    let of_south = r#"[.blocks[].entries[] | select(.origin == "south" and .amount > 0) | .to] | unique"#;
+    let payees = office.ok(&format!("paxbank chain --output json 2> /dev/null | jq -c '{of_south}'")).await;
+    assert_eq!(payees.trim(), r#"["card-3@A","sales@south"]"#);
 }
 
 #[tokio::test]
