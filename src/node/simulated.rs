@@ -25,7 +25,7 @@ use crate::client::{Client, ClientError, Payer};
 use crate::client::{PeriodReport, ReportQuery};
 use crate::ledger::home::SavedTime;
 use crate::ledger::{Block, Genesis};
-use crate::output::json::event::{entries_of, payment_event};
+pub use crate::output::json::event::{PaymentEvent, PaymentFeed};
 use crate::output::json::{self, OutcomeJson};
 use crate::service::{ClientConnection, Gone, Service};
 use crate::store::index::{IndexThread, ReferenceFilter};
@@ -275,7 +275,5 @@ pub fn share_time(node: &Node, board: &Addr<Board>) {
 
 /// Returns the events of `paxbank follow --payments` and of webhooks for a block.
 pub fn feed(block: &Block) -> impl Iterator<Item = Value> {
-    entries_of(block).filter_map(|(entry, time_ms, details)| {
-        payment_event(&[], block.height(), (entry, time_ms, details.as_deref()))
-    })
+    PaymentFeed::new(&[], None).read(block, 0).into_iter().map(|event| event.to_json())
 }

@@ -19,6 +19,7 @@ use tokio::time::{Instant, sleep};
 use crate::chaos::repair;
 use crate::clients::ClientContext;
 use crate::faults::{Fault, Nemesis};
+use crate::feed::check_feed;
 use crate::network::NetworkQuality;
 use crate::plan::Plan;
 use crate::sales::{Till, WORDS, named};
@@ -262,6 +263,7 @@ async fn run(seed: u64) -> Counts {
     let record = world.record.borrow();
     let (checked, mut counts) = (check_chain(&record.chain), record.counts.clone());
     let left = if is_repaired { uncollected(record.chain.tip()) } else { None };
+    check_feed(&record);
     drop(record);
     counts.merge(&checked.unwrap_or_else(|what| world.fail(&what)));
     if let Some(what) = left {

@@ -8,6 +8,7 @@ pub(super) mod change;
 pub(crate) mod compose;
 pub(crate) mod lineage;
 pub(crate) mod members;
+pub(crate) mod net_balances;
 pub(crate) mod replay;
 pub(super) mod totals;
 pub(super) mod verified_bank;

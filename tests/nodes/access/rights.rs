@@ -289,8 +289,8 @@ async fn each_command_is_denied_to_those_who_lack_its_right_and_to_nobody_else()
     std::fs::write(directory.path().join("secret"), crate::books::webhooks::SECRET).unwrap();
     for (client, is_allowed) in [("payer", false), ("auditor", true)] {
         let arguments = format!(
-            "follow --from 1 --count 1 --account nobody@A --post http://{} --secret-file {files}/secret --position \
-             {files}/{client}.position",
+            "follow --from 1 --count 1 --balances --account nobody@A --post http://{} --secret-file {files}/secret \
+             --position {files}/{client}.position",
             receiver.local_addr().unwrap()
         );
         let output = paxbank(&known, client, &arguments, "").await;

@@ -69,6 +69,79 @@ async fn the_feed_has_each_payment_once_and_continues_from_any_position() {
     assert!(String::from_utf8(foreign.stderr).unwrap().contains("belongs to another bank"));
 }
 
+/// Returns the amount of each line, and the balances of its payer and its payee.
+fn balances(lines: &[Value]) -> Value {
+    lines.iter().map(|line| json!(["amount", "from_balance", "to_balance"].map(|field| &line["data"][field]))).collect()
+}
+
+#[tokio::test]
+async fn balances_depend_neither_on_the_start_nor_on_the_filter() {
+    let (bank, directory) = (Bank::start(Stores::Redb, 1_000).await, tempfile::tempdir().unwrap());
+    let [file, position] = ["two.csv", "position"].map(|name| directory.path().join(name).display().to_string());
+    succeeds(&bank, "supply 3500 --at A").await;
+    succeeds(&bank, "transfer A B 5 --at B --wait settled").await;
+    succeeds(&bank, "hold A B 100 --wait settled").await;
+    // These two share a block.
+    std::fs::write(&file, "from,to,amount\nA,B,1\nA,C,2\n").unwrap();
+    succeeds(&bank, &format!("run {file} --together --no-reference")).await;
+    bank.settled().await;
+
+    let one = async |arguments: &[&str]| follow(&bank, &[&["--balances", "--count", "1"], arguments].concat()).await;
+    let all = follow(&bank, &["--balances", "--from", "1", "--count", "3"]).await;
+    assert_eq!(balances(&all), json!([[5, 1_495, 1_005], [1, 1_494, 1_006], [2, 1_492, 1_002]]));
+
+    assert_eq!(one(&["--from", &all[1]["data"]["height"].to_string()]).await, all[1..2]);
+    assert_eq!(one(&["--after", all[1]["position"].as_str().unwrap()]).await, all[2..]);
+    assert_eq!(one(&["--from", "1", "--account", "C"]).await, all[2..]);
+    for line in all.chunks(1) {
+        assert_eq!(one(&["--from", "1", "--position", &position, "--exec", "cat"]).await, line);
+    }
+    assert_eq!(bank.paxbank(&["follow", "--balances"]).await.status.code(), Some(2));
+}
+
+#[tokio::test]
+async fn balances_continue_through_an_outage_and_a_restore() {
+    let (mut bank, directory) = (Bank::start(Stores::Redb, 1_000).await, tempfile::tempdir().unwrap());
+    let (position, backup) = (directory.path().join("position"), directory.path().join("backup"));
+    pay(&bank, 1..=1).await;
+
+    // The follower starts at the end of the chain.
+    let mut follower = paxbank(&bank);
+    follower.args(["follow", "--payments", "--balances", "--exec", "cat >> lines", "--position"]).arg(&position);
+    let _follower = follower.current_dir(directory.path()).spawn().unwrap();
+    let printed =
+        async |count: usize| lines(&until(async || text_with_lines(&directory.path().join("lines"), count)).await);
+    until(async || text_with_lines(&position, 1)).await;
+    pay(&bank, 2..=2).await;
+    printed(1).await;
+
+    succeeds(&bank, &format!("export {}", backup.display())).await;
+    restore(&mut bank, &backup).await;
+    succeeds(&bank, "transfer A B 3 --wait settled").await;
+
+    let live = printed(2).await;
+    assert_eq!(balances(&live), json!([[2, 997, 1_003], [3, 994, 1_006]]));
+    assert_eq!(follow(&bank, &["--balances", "--from", "1", "--count", "3"]).await[1..], live);
+}
+
+/// Kills all nodes, and restores the bank at A. Returns the fork.
+async fn restore(bank: &mut Bank, backup: &Path) -> Value {
+    for name in ["A", "B", "C"] {
+        bank.kill(name).await;
+    }
+    let restored = backup.with_file_name("new").display().to_string();
+    let command = format!("restore {} --continue --voters A --out {restored}", backup.display());
+    let (_, mut report) = run_json(bank, &command).await;
+
+    std::fs::remove_dir_all(bank.store_directory("A")).unwrap();
+    let mut arguments = bank.arguments("A");
+    let opening = arguments.iter().position(|argument| argument == "--opening").unwrap();
+    arguments.splice(opening..opening + 2, ["--restored".to_owned(), restored]);
+    bank.run_with("A", &arguments).await;
+    bank.ready("A").await;
+    report["fork"].take()
+}
+
 #[tokio::test]
 async fn a_command_gets_a_batch_again_until_it_succeeds() {
     let (bank, directory) = (Bank::start(Stores::Redb, 1_000_000).await, tempfile::tempdir().unwrap());
@@ -280,20 +353,10 @@ async fn a_table_in_postgresql_continues_after_a_restore_without_the_rows_above_
     pay(&bank, 2..=2).await;
     until(async || has_amounts("1\n2\n").await).await;
 
-    for name in ["A", "B", "C"] {
-        bank.kill(name).await;
-    }
-    let (_, report) =
-        run_json(&bank, &format!("restore {folder}/backup --continue --voters A --out {folder}/new")).await;
-    std::fs::remove_dir_all(bank.store_directory("A")).unwrap();
-    let mut arguments = bank.arguments("A");
-    let opening = arguments.iter().position(|argument| argument == "--opening").unwrap();
-    arguments.splice(opening..opening + 2, ["--restored".to_owned(), format!("{folder}/new")]);
-    bank.run_with("A", &arguments).await;
-    bank.ready("A").await;
+    let fork = restore(&mut bank, &directory.join("backup")).await;
     succeeds(&bank, "transfer A B 3 --wait settled").await;
-    reported(directory, &format!("forks at block {}.", report["fork"]), 1).await;
-    let step = recipe("After a restore", "sql").replace("FORK", &report["fork"].to_string());
+    reported(directory, &format!("forks at block {fork}."), 1).await;
+    let step = recipe("After a restore", "sql").replace("FORK", &fork.to_string());
     postgres.query(&step).await.unwrap();
     until(async || has_amounts("1\n3\n").await).await;
 }

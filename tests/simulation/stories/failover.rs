@@ -30,6 +30,7 @@ use super::packs::{DAY_MS, await_sweeps, rule};
 use super::{WITHIN, client, is_approved, machine, plan, plan_with_losses, settle_all, sites, survive_faults};
 use crate::advances::{LIMIT, check_debts, now_ms, skip_time, start_clock, uncollected};
 use crate::clients::ClientContext;
+use crate::feed::check_feed;
 use crate::network::{NetworkQuality, Set};
 use crate::plan::Plan;
 use crate::seeds::Seeds;
@@ -198,6 +199,7 @@ impl Regions {
     /// Checks what must hold under any faults. If the cluster `is_repaired`, also checks the final debts and packs.
     fn audit(&self, is_repaired: bool) -> Counts {
         let record = self.shops.0.record.borrow();
+        check_feed(&record);
         let mut counts = check_debts(&record.chain).unwrap_or_else(|what| panic!("{what}"));
         counts.merge(&bounds::check(&record.genesis, &record.chain, &self.heights));
         counts.merge(&audit::check(&record.chain, &self.heights, is_repaired));

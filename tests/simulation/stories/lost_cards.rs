@@ -18,6 +18,7 @@ use super::draw::Dice;
 use super::{OPENING, TILLS, client, is_approved, machine, plan, settle_all, sites, start, survive_faults};
 use crate::advances::start_clock;
 use crate::clients::ClientContext;
+use crate::feed::check_feed;
 use crate::seeds::Seeds;
 use crate::summary::Counts;
 use crate::world::{World, simulate};
@@ -172,6 +173,7 @@ async fn settled_books(world: &World) -> Books {
     let record = world.record.borrow();
     let books = Books::of(&record.chain);
     check_balances(record.chain.tip(), &books);
+    check_feed(&record);
     books
 }
 

@@ -29,6 +29,7 @@ use crate::cli::signals::Signals;
 use crate::cli::{CommandFailure, Finished, count, remark, say};
 use crate::client::{Client, Status};
 use crate::ledger::{Block, Lineage};
+use crate::output::json::event::PaymentFeed;
 use crate::output::render::block_json;
 use crate::types::Height;
 use crate::types::time::parse_duration;
@@ -41,6 +42,7 @@ const EXAMPLES: &str = "Examples:
   paxbank follow --payments --after msg_23016ec9a41b77d0_12_0
   paxbank follow --payments --from 1 --position feed.position --exec ./store-payments
   paxbank follow --post https://shop.example/paid --secret-file secret --position shop.position
+  paxbank follow --payments --balances | jq 'select(.data.from_balance < 500)'
   paxbank follow --position shop.position --skip msg_23016ec9a41b77d0_12_0";
 
 const NOTES: &str = "\
@@ -73,6 +75,8 @@ const EVERY_MIN: Duration = Duration::from_millis(10);
 const EVERY_MAX: Duration = Duration::from_secs(60);
 /// How long to look for a node at the start.
 const START_WITHIN: Duration = Duration::from_secs(10);
+/// Time limit for reading the opening balances, of which there may be millions.
+const GENESIS_WITHIN: Duration = Duration::from_secs(60);
 
 /// Streams settled blocks or payments as JSON lines, or sends payments as webhooks.
 #[derive(Args)]
@@ -139,7 +143,7 @@ impl Destination {
         }
     }
 
-    /// Passes a block on. Blocks before `first` are only compared with the position.
+    /// Passes a block on. Blocks before `first` are only counted, and compared with the position.
     ///
     /// `left` counts down the blocks or payments of `--count`, and the result is `Break` when it reaches 0.
     async fn take(
@@ -269,14 +273,23 @@ impl Follow {
                 (next, Some(tip), next)
             }
         };
+
+        let genesis = if self.webhook.balances { Some(client.genesis(None, GENESIS_WITHIN).await?.told) } else { None };
+        let payments = PaymentFeed::new(&self.webhook.accounts, genesis.as_ref());
         let destination = match (webhook_setup, lines) {
-            (Some(webhook_setup), _) => Destination::Webhook(Box::new(webhook_setup.begin(&client, first, tip).await?)),
-            (None, Some(lines)) => {
-                Destination::PaymentLines(Box::new(lines.begin(&client, first, tip, &self.webhook.accounts).await?))
+            (Some(setup), _) => Destination::Webhook(Box::new(setup.begin(&client, first, tip, payments).await?)),
+            (None, Some(setup)) => {
+                Destination::PaymentLines(Box::new(setup.begin(&client, first, tip, payments).await?))
             }
             (None, None) => Destination::BlockLines,
         };
         warn_of_unknown(&client, self.webhook.accounts.iter().copied()).await;
-        Ok((ChainFollower::new(client, next, tip), first, destination))
+
+        // Balances need every payment since the genesis. The hashes of the blocks prove that none is missing.
+        let feed = match genesis {
+            Some(genesis) => ChainFollower::new(client, Height(1), Some(genesis.id())),
+            None => ChainFollower::new(client, next, tip),
+        };
+        Ok((feed, first, destination))
     }
 }

@@ -223,6 +223,7 @@ async fn run(mut chain: ChainOfShops, seed: u64) -> Counts {
         counts.add("restores");
     }
     chain.outlast_all_terms().await;
+    crate::feed::check_feed(&chain.shops.0.record.borrow());
     counts
 }
 

@@ -16,9 +16,9 @@ use crate::cli::CommandFailure;
 use crate::cli::commands::history::forks::beyond_fork;
 use crate::client::Client;
 use crate::ledger::Block;
-use crate::output::json::event::{entries_of, payment_event};
+use crate::output::json::event::PaymentFeed;
 use crate::platform::streams::is_stdout_pipe;
-use crate::types::{AccountId, Hash, Height};
+use crate::types::{Hash, Height};
 
 /// The flags for lines of payments.
 #[derive(Args)]
@@ -77,7 +77,7 @@ pub(super) struct LinesSetup {
 
 /// The printer of payments.
 pub(super) struct PaymentLines {
-    accounts: Vec<AccountId>,
+    payments: PaymentFeed,
     outlet: Outlet,
     file: Option<PositionFile>,
     /// The position after `batch`.
@@ -135,7 +135,7 @@ impl LinesSetup {
         client: &Client,
         first: Height,
         parent: Option<Hash>,
-        accounts: &[AccountId],
+        payments: PaymentFeed,
     ) -> Result<PaymentLines, CommandFailure> {
         let mut position = ChainPosition::resume(self.stored, client, first, parent).await?;
         if let Some(line) = &self.after {
@@ -144,7 +144,7 @@ impl LinesSetup {
         }
         let last_line = self.after.as_ref().map(|line| line.text.clone());
         let mut lines = PaymentLines {
-            accounts: accounts.to_vec(),
+            payments,
             outlet: self.outlet,
             file: self.file,
             position,
@@ -187,15 +187,17 @@ impl PaymentLines {
         {
             return Err(line.foreign_error(&self.position, &format!("their block {} is different", line.height)));
         }
+
+        let events = self.payments.read(block, self.position.first_entry_in(block));
         if self.position.check_block(block)? {
-            for (index, (entry, time_ms, details)) in entries_of(block).enumerate().skip(self.position.entry) {
-                let entry = (entry, time_ms, details.as_deref());
-                let Some(mut event) = payment_event(&self.accounts, block.height(), entry) else { continue };
-                let id = self.position.webhook_id(block, index);
-                event["position"] = id.as_str().into();
-                self.batch.push(event.to_string());
+            for event in events {
+                let id = self.position.webhook_id(block, event.index);
+                let mut line = event.to_json();
+                line["position"] = id.as_str().into();
+                self.batch.push(line.to_string());
                 self.newest_line = Some(id);
-                self.position.move_to(block, index + 1);
+
+                self.position.move_to(block, event.index + 1);
                 if self.batch.len() >= self.outlet.batch_max() {
                     self.flush().await?;
                 }

@@ -123,6 +123,11 @@ impl ChainPosition {
         Ok(height >= self.height)
     }
 
+    /// Returns the index of the first entry of the next block that may not be delivered yet.
+    pub(super) fn first_entry_in(&self, block: &Block) -> usize {
+        if block.height() < self.height { block.entry_count() } else { self.entry }
+    }
+
     /// Returns the height of the last block that is delivered, wholly or in part.
     pub(super) fn passed_height(&self) -> Height {
         if self.entry == 0 { Height(self.height.0 - 1) } else { self.height }

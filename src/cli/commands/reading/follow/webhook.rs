@@ -19,7 +19,7 @@ use super::secrets::WebhookSecrets;
 use crate::cli::{CommandFailure, Report, count, remark};
 use crate::client::Client;
 use crate::ledger::Block;
-use crate::output::json::event::{entries_of, payment_event};
+use crate::output::json::event::{PaymentEvent, PaymentFeed};
 use crate::output::render::{action_text, details_text};
 use crate::types::entropy::Entropy;
 use crate::types::mask::mask_cards;
@@ -56,6 +56,10 @@ pub(super) struct WebhookArgs {
     /// Only payments into or out of this account. May be repeated [default: all accounts].
     #[arg(long = "account", value_name = "ACCOUNT", requires = "receiver")]
     pub(super) accounts: Vec<AccountId>,
+    /// Add the balances of the payer and the payee after each payment: always both, even with --account. Each start
+    /// then reads the whole chain.
+    #[arg(long, requires = "receiver")]
+    pub(super) balances: bool,
     /// Keep the webhook ids of paxbank 0.4.0 for payments up to this block [default: as in the position file].
     #[arg(long, value_name = "HEIGHT", value_parser = count::<u64>, requires = "post")]
     old_ids_to: Option<u64>,
@@ -68,7 +72,6 @@ pub(super) struct WebhookArgs {
 pub(super) struct WebhookSetup {
     endpoint: Endpoint,
     secrets: WebhookSecrets,
-    accounts: Vec<AccountId>,
     file: PositionFile,
     /// The position of an earlier run.
     stored: Option<ChainPosition>,
@@ -79,7 +82,7 @@ pub(super) struct WebhookSetup {
 pub(super) struct Webhook {
     endpoint: Endpoint,
     secrets: WebhookSecrets,
-    accounts: Vec<AccountId>,
+    payments: PaymentFeed,
     file: PositionFile,
     pub(super) position: ChainPosition,
     entropy: Entropy,
@@ -116,8 +119,7 @@ impl WebhookArgs {
         let headers = self.header_file.as_deref().map(read_headers).transpose().map_err(CommandFailure::usage)?;
         let endpoint = Endpoint::new(url.clone(), headers.unwrap_or_default()).map_err(CommandFailure::usage)?;
         let (file, stored) = PositionFile::open(path)?;
-        let accounts = self.accounts.clone();
-        Ok(Some(WebhookSetup { endpoint, secrets, accounts, file, stored, old_ids_to: self.old_ids_to.map(Height) }))
+        Ok(Some(WebhookSetup { endpoint, secrets, file, stored, old_ids_to: self.old_ids_to.map(Height) }))
     }
 }
 
@@ -134,8 +136,9 @@ impl WebhookSetup {
         client: &Client,
         first: Height,
         parent: Option<Hash>,
+        payments: PaymentFeed,
     ) -> Result<Webhook, CommandFailure> {
-        let Self { endpoint, secrets, accounts, mut file, stored, old_ids_to } = self;
+        let Self { endpoint, secrets, mut file, stored, old_ids_to } = self;
         if stored.is_none() {
             file.forget_skip();
         }
@@ -148,7 +151,7 @@ impl WebhookSetup {
         // Without its first position, a restart would begin at the end of the chain, and skip payments.
         file.sync()?;
         remark(format_args!("sending the payments from block {first} on to {}", endpoint.name()));
-        Ok(Webhook { endpoint, secrets, accounts, file, position, entropy: Entropy::from_os() })
+        Ok(Webhook { endpoint, secrets, payments, file, position, entropy: Entropy::from_os() })
     }
 }
 
@@ -175,20 +178,23 @@ impl Webhook {
         self.position.check_end(end)
     }
 
-    /// Delivers the payments of the next block that an earlier run has not delivered. Of the block before the position,
-    /// only the hash is checked.
+    /// Delivers the payments of the next block that an earlier run has not delivered. Earlier blocks only count for
+    /// the balances, and the hash of the last one is checked.
     pub(super) async fn deliver_block(&mut self, block: &Block) -> Result<(), CommandFailure> {
+        let events = self.payments.read(block, self.position.first_entry_in(block));
+        if block.height() < self.position.passed_height() {
+            return Ok(());
+        }
         if !self.position.check_block(block)? {
             return self.file.write(&self.position);
         }
-        for (index, (entry, time_ms, details)) in entries_of(block).enumerate().skip(self.position.entry) {
-            let details = details.as_deref();
-            let Some(event) = payment_event(&self.accounts, block.height(), (entry, time_ms, details)) else {
-                continue;
-            };
+
+        for event in events {
+            let PaymentEvent { index, entry, .. } = event;
+            let details = event.details.as_deref();
             let message = WebhookRequest {
                 id: self.position.webhook_id(block, index),
-                body: event.to_string(),
+                body: event.to_json().to_string(),
                 payment: format!("{}{}, id {}", action_text(&entry), details_text(details), entry.operation.id),
             };
             self.position.move_to(block, index);
