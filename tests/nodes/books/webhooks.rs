@@ -21,10 +21,13 @@ use tokio::process::{Child, ChildStderr, Command};
 use tokio::time::timeout;
 use tokio_rustls::TlsAcceptor;
 
-use crate::common::bank::{Bank, Stores};
+use crate::common::bank::{Bank, NAMES, Stores};
 use crate::common::certificates::{Authority, tls_server};
 use crate::common::commands::succeeds;
 use crate::common::process::PATIENCE;
+use crate::http::requests::Http;
+use crate::manual::markdown::{blocks_of, page};
+use crate::manual::recipes::python_path;
 
 pub const SECRET: &str = "whsec_AAECAwQFBgcICQoLDA0ODxAREhMUFRYX";
 const ACCEPTED: &str = "200 OK\r\nContent-Length: 2\r\n\r\nok";
@@ -296,4 +299,85 @@ async fn a_rejected_payment_is_skipped_with_the_printed_command(bank: &Bank, dir
     assert!(skipped.status.success(), "{skipped:?}");
     sender.reports(&format!("skipped {id}")).await;
     assert_eq!(payment(&receiver(&listener).await.request().await), json!(["A", "B", 5]));
+}
+
+/// Calls the guide's `top_up_if_low` for the body of a webhook. Returns false if that raises an exception.
+async fn top_up_if_low(bank: &Bank, body: &Value) -> bool {
+    let (_, recipe) = blocks_of(page("docs/guides/webhooks.md"), "Top up a card that runs low").next().unwrap();
+    let program = format!("{recipe}\nimport json, sys\ntop_up_if_low(json.loads(sys.argv[1]))");
+
+    let mut python = Command::new("python3");
+    python.args(["-c", &program, &body["data"].to_string()]).env("PYTHONPATH", python_path());
+    python.env("PAXBANK_URL", Http::of(bank, "A").await.at).stdin(Stdio::null());
+    python.status().await.unwrap().success()
+}
+
+/// Starts a bank with three cards, and a treasury that can pay one top-up.
+async fn bank_with_cards() -> Bank {
+    let cards = [("card-1@A", 30), ("card-2@A", 30), ("card-3@A", 30)];
+    let accounts = [&cards[..], &[("treasury@A", 50), ("sales@B", 0), ("cash@A", 100)]].concat();
+
+    let mut bank = Bank::prepared(Stores::Redb, 0).await;
+    for name in NAMES {
+        let mut arguments = bank.arguments_with(name, &accounts);
+        arguments.push("--http-listen=127.0.0.1:0".to_owned());
+        bank.run_with(name, &arguments).await;
+    }
+    bank.all_ready().await;
+    succeeds(&bank, "upgrade").await;
+    bank
+}
+
+#[tokio::test]
+async fn a_card_that_runs_low_is_topped_up_once_although_its_webhook_is_repeated() {
+    let (bank, directory) = (bank_with_cards().await, tempfile::tempdir().unwrap());
+    let arguments = "--position top-ups --balances --from 1";
+    let total = async |account: &str| succeeds(&bank, &format!("balance {account} --read fresh")).await["total"].take();
+
+    // No top-up is due for a pay-out, a frozen card, or a card that stays at the threshold or was below it before.
+    for command in [
+        "transfer card-2@A cash@A --all",
+        "transfer card-3@A sales@B 15",
+        "freeze card-3@A",
+        "transfer card-1@A sales@B 10",
+        "transfer card-1@A sales@B 5 --at B",
+        "transfer card-1@A sales@B 5",
+    ] {
+        succeeds(&bank, &format!("{command} --wait settled")).await;
+    }
+    let (mut sender, listener) = start_both(&bank, directory.path(), arguments).await;
+    let mut shop = receiver(&listener).await;
+    for _ in 0..3 {
+        assert!(top_up_if_low(&bank, &shop.request().await.1).await);
+        shop.respond("204 No Content\r\nConnection: close\r\n\r\n").await;
+        shop = receiver(&listener).await;
+    }
+    assert_eq!(total("treasury@A").await, 50);
+
+    // The sender is killed before it gets the response, and repeats the webhook with the same balances.
+    let crossing = shop.request().await;
+    assert!(top_up_if_low(&bank, &crossing.1).await);
+    sender.child.kill().await.unwrap();
+    let (_sender, listener) = start_both(&bank, directory.path(), arguments).await;
+    let mut shop = receiver(&listener).await;
+    assert_eq!(shop.request().await, crossing);
+    assert!(top_up_if_low(&bank, &crossing.1).await);
+
+    succeeds(&bank, "transfer card-1@A sales@B 45 --wait settled").await;
+    let mut later = Vec::new();
+    for _ in 0..3 {
+        shop.respond("204 No Content\r\nConnection: close\r\n\r\n").await;
+        shop = receiver(&listener).await;
+        later.push(shop.request().await.1);
+    }
+    assert_eq!(later.iter().map(|body| &body["data"]["from_balance"]).collect::<Vec<_>>(), [10, 0, 15]);
+    assert!(top_up_if_low(&bank, &later[0]).await);
+
+    // The second top-up fails until the treasury has money again.
+    assert!(!top_up_if_low(&bank, &later[2]).await);
+    succeeds(&bank, "transfer cash@A treasury@A 100").await;
+    for _ in 0..2 {
+        assert!(top_up_if_low(&bank, &later[2]).await);
+    }
+    assert_eq!([total("card-1@A").await, total("treasury@A").await], [65, 50]);
 }
