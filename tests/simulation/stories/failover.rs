@@ -4,6 +4,7 @@
 //! - `customers`: random calls, each paid by a daily plan, by packs, or by both.
 //! - `bounds`: what a float may lend under any faults.
 //! - `database`: the comparison with one database, which needs calls that do not overlap.
+//! - `pay_outs`: lists of payers with debts.
 //! - `payable`: the amount that a refusal offers.
 //! - `scenes`: scripted schedules with exact results.
 //! - `shop`: a lender that is a limited site.
@@ -11,6 +12,7 @@
 mod bounds;
 mod customers;
 mod database;
+mod pay_outs;
 mod payable;
 mod scenes;
 mod shop;
