@@ -191,6 +191,7 @@ mod tests {
         for (text, expected) in [
             ("id = \"\\u001b[2J\"", "a.toml, line 1: id = \"\\u{1b}[2J\": the name"),
             ("\"\\u202e\" = 1", "there is no key \"\\u{202e}\""),
+            ("opening = 100000.00", "For the 100000.00 of paxbank init, write 10000000"),
             ("client-advertise = \"b\\u202e:1\"", "an address is HOST:PORT in ASCII"),
         ] {
             let message = read(text).unwrap_err();

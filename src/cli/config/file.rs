@@ -84,7 +84,12 @@ impl ConfigFile {
         for (key, value) in entries {
             let key = key.get_ref().to_string();
             let kind = SettingType::of(&flags[&key]);
-            let Some(mut values) = kind.read(value.get_ref()) else {
+            let values = match value.get_ref() {
+                // The flag's parser rejects this too, and says what to write instead.
+                DeValue::Float(number) if key == "opening" => Some(vec![number.as_str().to_owned()]),
+                other => kind.read(other),
+            };
+            let Some(mut values) = values else {
                 return Err(wrong_type(file, key, value, kind));
             };
             // The value may be the PEM of the identity instead of a path. Then this file serves as the identity file,
@@ -161,7 +166,7 @@ mod tests {
             ("redis-password = \"hunter2\"", "did you mean redis-password-file?"),
             ("id = 5", "a.toml, line 1: id must be a string in quotes, such as \"A\", but is a whole number"),
             ("opening = \"50\"", "opening must be a whole number, such as 100, but is a string"),
-            ("opening = 1.5", "opening must be a whole number, such as 100, but is a number with a fraction"),
+            ("redis-replicas = 1.5", "must be a whole number, such as 100, but is a number with a fraction"),
             ("wait-for-peers = \"yes\"", "wait-for-peers must be true or false, without quotes, but is a string"),
             ("force-admission = 1", "force-admission must be a string with names, such as \"C\", or true or false"),
             ("peer = \"B=x\"", "peer must be a list of strings"),

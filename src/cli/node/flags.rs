@@ -104,7 +104,8 @@ pub(in crate::cli) struct NodeFlags {
         value_name = "AMOUNT",
         default_value = "100",
         allow_hyphen_values = true,
-        env = "PAXBANK_NODE_OPENING"
+        env = "PAXBANK_NODE_OPENING",
+        value_parser = opening
     )]
     pub opening: Amount,
     /// An account of this node to make advances from, and the limit per account, such as float@C=20.00. If a payment
@@ -127,8 +128,8 @@ pub(in crate::cli) struct NodeFlags {
     /// store. Replaces --genesis, --opening and --founders.
     #[arg(long, value_name = "FILE", env = "PAXBANK_NODE_RESTORED", hide_short_help = true)]
     pub restored: Option<PathBuf>,
-    /// The cluster id. A node with --dial-out uses it to fetch the genesis. Other nodes need it in a restored bank, and
-    /// if their store is empty, also the --genesis, --opening and --founders of the lost bank.
+    /// The cluster id. A node with --dial-out or --no-new-bank uses it to fetch the genesis. Other nodes need it in a
+    /// restored bank, and if their store is empty, also the --genesis, --opening and --founders of the lost bank.
     #[arg(long, value_name = "ID", env = "PAXBANK_NODE_BANK", hide_short_help = true)]
     pub bank: Option<Hash>,
     /// On the first start of a bank, do not wait for these nodes (separated by commas), which must never have taken
@@ -197,6 +198,20 @@ pub(in crate::cli) enum LogFormat {
     Human,
     /// One JSON object per line.
     Json,
+}
+
+/// Parses `--opening`. The same flag of `paxbank init` takes decimals, but a node knows no unit before its first block.
+fn opening(text: &str) -> Result<Amount, String> {
+    if let Some((whole, fraction)) = text.split_once('.')
+        && fraction.len() == 2
+        && let Ok(cents) = format!("{whole}{fraction}").parse::<Amount>()
+    {
+        return Err(format!(
+            "a node counts in the smallest unit, such as cents. For the {text} of paxbank init, write {}",
+            cents.units()
+        ));
+    }
+    text.parse().map_err(|error| format!("{error}"))
 }
 
 fn kept_name(text: &str) -> Result<String, String> {
