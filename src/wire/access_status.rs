@@ -51,6 +51,9 @@ pub struct AccessStatus {
     /// At an only voter: the heights of the shops that claim to have blocks of this bank which the voter lacks.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) longer_chains: BTreeMap<NodeId, Height>,
+    /// The nodes that are no members, and have tried to connect with the genesis of another ledger.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub(crate) foreign: BTreeSet<NodeId>,
     /// At a shop: the periods for which it had to guess the time.
     #[serde(default, skip_serializing_if = "Guesses::is_empty")]
     pub guesses: Guesses,

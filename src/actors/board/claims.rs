@@ -2,7 +2,7 @@
 //!
 //! A stolen shop can claim anything, so a claim only causes warnings.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::Board;
 use crate::ledger::voters::SITES_MAX;
@@ -13,6 +13,8 @@ use crate::types::{Height, NodeId};
 pub(crate) enum ChainClaim {
     /// The node belongs to a lost bank, and has this number of blocks above the fork.
     Lost { blocks: u64 },
+    /// The node has the genesis of another ledger.
+    Foreign,
     /// The node belongs to this bank. `has_diverged` is true if it knows this node with another store, and knows of a
     /// later change of the members. Its chain then differs from this node's, however long that grows.
     Current { height: Height, has_diverged: bool },
@@ -34,12 +36,18 @@ impl Claims {
     pub(super) fn lost_blocks(&self, node: NodeId) -> Option<u64> {
         match self.0.get(&node)? {
             ChainClaim::Lost { blocks } => Some(*blocks),
-            ChainClaim::Current { .. } => None,
+            ChainClaim::Foreign | ChainClaim::Current { .. } => None,
         }
     }
 }
 
 impl Board {
+    /// Returns the nodes that are no members, and whose last connection had the genesis of another ledger.
+    pub(super) fn foreign_nodes(&self) -> BTreeSet<NodeId> {
+        let foreign = self.claims.0.iter().filter(|(_, claim)| matches!(claim, ChainClaim::Foreign));
+        foreign.map(|(node, _)| *node).filter(|node| !self.status.homes.contains_key(node)).collect()
+    }
+
     /// Returns the heights of the shops that have blocks which this node lacks, although only it can decide a block.
     pub(super) fn longer_chains(&self) -> BTreeMap<NodeId, Height> {
         if !self.is_only_voter() {

@@ -130,6 +130,7 @@ impl Board {
         status.waiting.clone_from(&self.waiting_sites);
         status.replaying = self.replaying_shops();
         status.longer_chains = self.longer_chains();
+        status.foreign = self.foreign_nodes();
         status.guesses.clone_from(&self.time.saved.guesses);
         status.may_begin_anew = self.founds_alone && !self.no_new_bank && !self.is_guarded_by_shops();
 

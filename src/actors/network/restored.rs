@@ -104,10 +104,11 @@ impl TcpNetwork {
 
     fn report_lost_chain(&self, node: NodeId, cluster: Hash, height: Height) {
         let mut forks = self.bank.iter().flat_map(|bank| bank.restore.earlier.iter());
-        if let Some(fork) = forks.find(|fork| fork.cluster == cluster) {
-            let blocks = height.0.saturating_sub(fork.height.0);
-            self.tell_board(SiteEvent::Claimed(node, ChainClaim::Lost { blocks }));
-        }
+        let claim = match forks.find(|fork| fork.cluster == cluster) {
+            Some(fork) => ChainClaim::Lost { blocks: height.0.saturating_sub(fork.height.0) },
+            None => ChainClaim::Foreign,
+        };
+        self.tell_board(SiteEvent::Claimed(node, claim));
     }
 
     /// Sends RETURN to these voters until one has let the store in. Then calls `admitted` with the restored bank's id.

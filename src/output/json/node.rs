@@ -209,6 +209,7 @@ impl StatusJson {
                 site_news: BTreeMap::new(),
                 cards: BTreeSet::new(),
                 lacks_borrowers: false,
+                foreign: BTreeSet::new(),
                 ..access
             }),
             store: known.map(|status| status.store),

@@ -225,7 +225,7 @@ async fn t3_a_single_voter_settles_what_waits_as_soon_as_the_limit_is_raised() {
     office.ok("paxbank invite keys north --daily 50").await;
     office.edit("[site.north]", "[site.nroth]");
     office.run("north", "--config north.toml --client-listen 127.0.0.1:0").await;
-    office.ok("paxbank members add north --deadline 50s | grep 'lacks its limits'").await;
+    office.fails("paxbank members add north --deadline 50s", "lacks its limits").await;
     office.edit("[site.nroth]", "[site.north]");
     let day = "paxbank members add north | grep 'serves customers'; paxbank open north
         paxbank transfer A north 80 --wait settled; paxbank transfer north A 40; paxbank transfer north A 40";

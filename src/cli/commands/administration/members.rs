@@ -213,19 +213,20 @@ fn loss_warning(node: NodeId) -> String {
 }
 
 const ADD_EXAMPLES: &str = "Examples:
-  paxbank node --id D --founders A,B,C --peer A=10.0.0.1:7001 --peer B=10.0.0.2:7001 --peer C=10.0.0.3:7001 ...
+  paxbank invite keys D=10.0.0.4 --voter      then start D with its file
   paxbank members add D
   paxbank members add north --from hq --cash 5000.00 --float 500.00      a shop, with its three accounts";
 
 const ADD_NOTES: &str = "\
-Start the node first, so that it waits to be added. It has no accounts at first, and you open them as usual (paxbank
-open alice@D). If paxbank members voters has chosen the voters, the new node has no vote, and needs --peer only for
-the nodes that the bank had at that time. Otherwise all nodes vote, except for the newest one if their number is even.
+Start the node first, so that it waits to be added. Without an invitation, it needs --peer, --founders, and the same
+--opening or --genesis as the others. It has no accounts at first, and you open them as usual (paxbank open alice@D).
+If paxbank members voters has chosen the voters, the new node has no vote. Otherwise all nodes vote, except for the
+newest one if their number is even.
 
 With --from, the command is still safe to repeat, because an account that has had money is never funded again.
 
-Exit status: 0 the node has joined, 2 usage error, 3 timed out (safe to repeat), 130 interrupted. With --from, also 1
-if the funding was refused, and 4 if its outcome is unknown.";
+Exit status: 0 the node has joined, 2 usage error, 3 timed out or most voters lack the shop's limits (safe to repeat),
+130 interrupted. With --from, also 1 if the funding was refused, and 4 if its outcome is unknown.";
 
 /// Adds a node to the bank.
 #[derive(Args)]
@@ -260,13 +261,16 @@ impl Add {
             let report = client.direct_status().await.unwrap_or_default();
             let FromNode { node, told } = unless_interrupted(client.add(new, within), INTERRUPTED).await?;
             has_voters = report.voters().is_some();
-            let role = if has_voters { " without a vote" } else { "" };
-            let source = format!("from node {node} at height {told}");
             let lacks_limits = async { Ok::<_, CommandFailure>(has_voters && !gets_its_limits(&client, new).await) };
-            lines.push(match unless_interrupted(lacks_limits, INTERRUPTED).await? {
-                true => format!("{new} takes part{role} ({source}), but {NO_LIMITS}: copy the file to them."),
-                false => format!("{new} takes part{role}, and serves customers ({source})."),
-            });
+            if unless_interrupted(lacks_limits, INTERRUPTED).await? {
+                let message = format!(
+                    "{new} has joined, but {NO_LIMITS}. Copy the access file to each voter, and repeat this command."
+                );
+                return Err(CommandFailure { code: "not_ready", status: 3, message });
+            }
+
+            let role = if has_voters { " without a vote" } else { "" };
+            lines.push(format!("{new} takes part{role}, and serves customers (from node {node} at height {told})."));
             let added = if self.new.len() == 1 { json!(new) } else { json!(self.new) };
             json = json!({ "added": added, "height": told, "node": node });
         }
@@ -280,8 +284,10 @@ impl Add {
              bank:\n{settings}"
         );
         json["settings"] = settings.into();
+        let advice = (!has_voters || may_begin_anew(&client).await).then_some(advice);
         let Some(funding) = funding else {
-            return Ok(Report { human: format!("{} {advice}", lines.join("\n")), json }.into());
+            let human = lines.join("\n") + &advice.map_or_default(|advice| format!(" {advice}"));
+            return Ok(Report { human, json }.into());
         };
 
         let consequence = "Run the command again, which funds no account twice.";
@@ -290,9 +296,7 @@ impl Add {
             lines.push(accounts.human);
             json["funding"] = accounts.json;
         }
-        if !has_voters || may_begin_anew(&client).await {
-            lines.push(advice);
-        }
+        lines.extend(advice);
         Ok(Finished { report: Some(Report { human: lines.join("\n"), json }), status: funded.status })
     }
 }

@@ -53,6 +53,11 @@ impl Client {
         }
     }
 
+    async fn has_connected_with_other_ledger(&self, node: NodeId) -> bool {
+        let report = self.direct_status().await.unwrap_or_default();
+        report.believed().flat_map(|status| &status.access).any(|access| access.foreign.contains(&node))
+    }
+
     /// Takes the next step of [`Client::add`]. `member` is what `contact` knows of the node.
     async fn try_to_add(
         &self,
@@ -66,6 +71,13 @@ impl Client {
         // The contact has not seen the node. The change is sent anyway, so that a client without the right fails now.
         let Some(MemberStatus { heir, joined, outside, peer, .. }) = member else {
             self.check_objections(contact, CallBody::Add { node, store: NO_STORE, within_ms: 0 }).await?;
+            if self.has_connected_with_other_ledger(node).await {
+                return waits(format!(
+                    "{node} has connected with a store of another ledger, because its --opening, --genesis or \
+                     --founders differs from that of the others. Stop it, correct its settings, and start it with an \
+                     empty store."
+                ));
+            }
             return waits(format!(
                 "{node} has not connected to {contact}. Start it with the file from paxbank invite, or with \
                  --founders, a --peer for {contact}, and the same --opening or --genesis as the others. Its log shows \
