@@ -37,7 +37,7 @@ pub(in crate::cli) enum BankOrigin {
     File(RestoredFile),
     /// The cluster id of `--bank`, and the genesis of the other settings. Only an empty store needs that.
     Id(Hash, Result<Genesis, CommandFailure>),
-    /// The cluster id of `--bank`, for a shop. With an empty store, it fetches the genesis (D4).
+    /// The cluster id of `--bank`, for an invited node. With an empty store, it fetches the genesis (D4).
     Voters(Hash),
 }
 
@@ -51,7 +51,8 @@ impl NodeFlags {
 
     fn configured_origin(&self) -> Result<BankOrigin, CommandFailure> {
         let Some(path) = &self.restored else {
-            let is_invited = self.dial_out && self.founders.is_empty() && self.genesis.is_none();
+            let only_joins = self.no_new_bank && self.bank.is_some() && !self.peers()?.is_empty();
+            let is_invited = (self.dial_out || only_joins) && self.founders.is_empty() && self.genesis.is_none();
             return Ok(match self.bank {
                 _ if self.dial_out && self.peers()?.is_empty() => {
                     return Err(CommandFailure::usage("--dial-out needs the address of a voter; give it with --peer"));
@@ -65,7 +66,9 @@ impl NodeFlags {
             });
         };
         let file = RestoredFile::open(path)?;
-        if let Some(other) = self.bank.filter(|other| *other != file.genesis.cluster()) {
+        // An invitation still names the bank that the file continues.
+        let own_ids = [file.genesis.cluster(), file.restoration.earlier, file.genesis.id()];
+        if let Some(other) = self.bank.filter(|other| !own_ids.contains(other)) {
             let path = path.display();
             let cluster = file.genesis.cluster();
             return Err(CommandFailure::usage(format!(
@@ -86,6 +89,15 @@ impl NodeFlags {
             let mut refusals = Vec::new();
             for (peer, address) in &peers {
                 match fetch_genesis(self.id, cluster, *peer, address, access).await {
+                    // Only a shop starts with a store of another id than its settings name.
+                    Ok((genesis, _)) if genesis.cluster() != cluster && !self.dial_out => {
+                        return Err(CommandFailure::usage(format!(
+                            "The bank {} was restored, and has a new id. Write this node's invitation again with \
+                             paxbank invite, or pass --bank {}",
+                            cluster.short(),
+                            genesis.cluster()
+                        )));
+                    }
                     Ok((genesis, voters)) => {
                         if let Some(kept) = self.kept_settings()? {
                             kept.set_addresses(voters).map_err(CommandFailure::usage)?;

@@ -128,7 +128,7 @@ pub(super) fn next_steps(file: &Path, ending: &Ending, voters: &BTreeSet<NodeId>
         "Unless this is a rehearsal, stop all nodes of the lost bank but its shops: one that runs still approves."
             .to_owned(),
         format!(
-            "Start {} with empty stores, and their usual settings, this once without --no-new-bank: {start}",
+            "Start {} with empty stores, and their usual settings, this once with --no-new-bank=false: {start}",
             nodes_text(voters)
         ),
     ];
