@@ -1,7 +1,8 @@
-//! `paxbank init`: sets up the head office of a retail chain.
+//! `paxbank init`: sets up the first node of a cluster, such as the head office of a retail chain.
 //!
-//! A *marker* file exists from the first write until `hq.toml` is complete, and contains the command. Only that command
-//! may continue with existing keys or an existing store. Any other run could start a second ledger after a lost disk.
+//! A *marker* file exists from the first write until the settings are complete, and contains the command. Only that
+//! command may continue with existing keys or an existing store. Any other run could start a second ledger after a lost
+//! disk.
 
 mod keys;
 mod plan;
@@ -19,6 +20,7 @@ use clap::Args;
 use self::plan::HeadOffice;
 use super::certs::{ACCESS, read_file, trace_of_authority, write_file};
 use super::node::with_temporary_node;
+use super::servers::{self, HEAD_OFFICE, Servers};
 use super::{CommandFailure, Report};
 use crate::client::{Client, ClientOptions};
 use crate::platform::files::{open_directory_lock, try_lock_advisory};
@@ -37,9 +39,9 @@ const EXAMPLES: &str = "Examples:
       --store redb:/var/lib/paxbank/hq --user paxbank";
 
 const NOTES: &str = "\
-Run this command once, on the server of head office. It creates a ledger whose only voter is hq, and the credentials
+Run this command once, on the first server. It creates a ledger whose only voter is that node, and the credentials
 of an administrator, a manager, the backup and monitoring. The node will listen on the ports 7001, 8001 and 8080 of all
-network interfaces, with IPv4 unless --host is an IPv6 address.
+network interfaces, with IPv4 unless --host is an IPv6 address. paxbank invite adds further voters, and shops.
 
 An interrupted run can be repeated. Otherwise the command refuses existing keys or an existing store. After a lost
 disk, use paxbank restore.
@@ -51,25 +53,28 @@ const MARKER: &str = "init.unfinished";
 /// The time limit for each change of the new ledger.
 const STEP_WITHIN: Duration = Duration::from_secs(60);
 
-/// Sets up the head office of a retail chain: its keys, its ledger and its settings.
+/// Sets up the first node of a cluster, such as a head office: its keys, its ledger and its settings.
 #[derive(Args)]
 #[command(before_long_help = EXAMPLES, after_long_help = NOTES)]
 pub(super) struct Init {
     /// Folder for the keys and settings, created if it is missing.
     folder: PathBuf,
-    /// Host name or IP address at which the shops reach this server.
-    #[arg(long, value_parser = plan::host)]
+    /// Name of the node, and of its account.
+    #[arg(long, default_value = HEAD_OFFICE, value_parser = plan::name)]
+    name: NodeId,
+    /// Host name or IP address at which the other machines reach this server.
+    #[arg(long, value_parser = servers::host)]
     host: String,
     /// The currency, such as EUR, or any unit as NAME:DECIMALS. It can never be changed.
     #[arg(long, value_name = "UNIT")]
     currency: Unit,
-    /// Opening balance of the account hq, such as 100000.00. paxbank supply can add more later.
+    /// Opening balance of the node's account, such as 100000.00. paxbank supply can add more later.
     #[arg(long, value_name = "AMOUNT", allow_negative_numbers = true)]
     opening: String,
     /// An empty or missing directory for the node's data [default: redb:FOLDER/store].
     #[arg(long, value_name = "redb:DIR")]
     store: Option<StoreAddress>,
-    /// The system user who will run the node. This user gets the store and hq.pem, and can read no other secret.
+    /// The system user who will run the node. This user gets the store and the node's key, and can read no other secret.
     #[arg(long, value_name = "NAME", requires = "store")]
     user: Option<String>,
 }
@@ -108,6 +113,7 @@ impl Init {
             write_file(&office.config(), office.settings(), 0o644).map_err(CommandFailure::usage)?;
         }
 
+        Servers::of(&office.folder).write_addresses(|_| true).map_err(CommandFailure::usage)?;
         fs::remove_file(&marker).and_then(|()| sync_name(&marker)).map_err(cannot_use(&marker))?;
         Ok(office.report(user))
     }

@@ -24,6 +24,7 @@ mod manual;
 mod moment;
 mod node;
 mod redis_login;
+mod servers;
 pub mod session;
 pub mod shell;
 mod signals;

@@ -19,6 +19,7 @@ pub(super) use self::folder::{
     ACCESS, ACCESS_FILE_HEADER, AUTHORITY, INVITATION, WantedIdentity, bare_host, recover_identity, trace_of_authority,
 };
 use self::folder::{Folder, Made, with_hosts};
+use super::servers::Servers;
 use super::{CommandFailure, Report, remark};
 pub(super) use crate::input::storage::{read as read_file, rewrite as rewrite_file, write as write_file};
 use crate::types::shell::{ShellCommand, paxbank};
@@ -33,7 +34,8 @@ const EXAMPLES: &str = "Examples:
   Later:
   paxbank certs renew keys --same-key                     once a year
   paxbank certs renew keys A=new.example --same-key       for a new host name
-  paxbank certs token keys manager                        to replace a token";
+  paxbank certs token keys manager                        to replace a token
+  paxbank certs token keys till --debit 'card-*@*'        for a new application";
 
 const NOTES: &str = "\
 The folder contains authority.pem, which is the CA key and can issue any certificate. Keep the folder off the nodes,
@@ -167,7 +169,33 @@ impl Certificates {
         }
     }
 
+    /// Returns the folder that the command may change.
+    fn folder(&self) -> Option<&Path> {
+        match &self.what {
+            CertsCommand::New(New { folder, .. })
+            | CertsCommand::Renew(Renew { folder, .. })
+            | CertsCommand::Withdraw(Withdraw { folder, .. }) => Some(folder.as_path()),
+            CertsCommand::Token(token) => token.folder.as_deref(),
+            CertsCommand::Show(_) | CertsCommand::Access(_) => None,
+        }
+    }
+
     pub(super) fn run(self) -> Result<Report, CommandFailure> {
+        let Some(folder) = self.folder().map(Path::to_owned) else { return self.run_subcommand() };
+        let access = folder.join(ACCESS);
+        let before = read_file(&access);
+        let mut report = self.run_subcommand()?;
+
+        // A voter that misses the change would go on accepting a revoked credential.
+        let commands = Servers::of(&folder).copy_commands(|_| true);
+        if read_file(&access) != before && !commands.is_empty() {
+            report.human += &format!("\nEach voter has its own access file, so run:\n  {}", commands.join("\n  "));
+            report.json["copy_commands"] = json!(commands);
+        }
+        Ok(report)
+    }
+
+    fn run_subcommand(self) -> Result<Report, CommandFailure> {
         match self.what {
             CertsCommand::New(new) => new.run(),
             CertsCommand::Renew(renew) => renew.run(),

@@ -10,22 +10,25 @@ use super::{ACCESS, remind_of_safe_copy, write_file};
 use crate::cli::Report;
 use crate::input::access_file;
 use crate::input::toml_edit::NewValue;
-use crate::types::ClientName;
 use crate::types::text_file::read_whole;
+use crate::types::{AccountPattern, ClientName};
 use crate::wire::access::identity::Fingerprint;
 use crate::wire::access::rights::PLAIN;
 
 /// Creates a token for a client without a certificate, and shows the line for the access file.
 ///
 /// With a folder and a client, it replaces that client's token in the folder's access file, and writes the new token to
-/// CLIENT.token there.
+/// CLIENT.token there. With --debit, it adds the client to that file.
 #[derive(Args)]
 pub(super) struct MakeToken {
     /// Folder with the access file. The CA key is not needed.
     #[arg(requires = "client")]
-    folder: Option<PathBuf>,
+    pub(super) folder: Option<PathBuf>,
     /// The client whose token is replaced, such as manager.
     client: Option<ClientName>,
+    /// Add a new client, which may spend from these accounts, such as 'card-*@*'.
+    #[arg(long, value_name = "PATTERN", value_delimiter = ',', requires = "client")]
+    debit: Vec<AccountPattern>,
 }
 
 impl MakeToken {
@@ -37,7 +40,7 @@ impl MakeToken {
     pub(super) fn run(self) -> Result<Report, String> {
         let token = new_token()?;
         if let Some((folder, client)) = self.folder.zip(self.client) {
-            return replace_token(&folder, client, &token);
+            return set_token(&folder, client, &self.debit, &token);
         }
 
         let fingerprint = Fingerprint::of(token.as_bytes());
@@ -49,30 +52,47 @@ impl MakeToken {
     }
 }
 
-/// Makes `token` the only token of a client. Fails if that could revoke the wrong one.
-fn replace_token(folder: &Path, client: ClientName, token: &str) -> Result<Report, String> {
+/// Makes `token` the only token of a client, which is new if it gets `debit`. Fails if that could revoke the wrong one.
+fn set_token(folder: &Path, client: ClientName, debit: &[AccountPattern], token: &str) -> Result<Report, String> {
     let access = folder.join(ACCESS);
     let shown = access.display();
-    let rights = access_file::read_even_if_empty(&access).map_err(|error| error.to_string())?.rights;
-    let grants = if client.as_str() == PLAIN { None } else { rights.clients.get(&client) };
-    let grants = grants.ok_or_else(|| format!("{shown} has no client {client}. Check the name."))?;
-    if grants.tokens.len() > 1 {
+    let file = access_file::read_even_if_empty(&access).map_err(|error| error.to_string())?;
+    if client.as_str() == PLAIN {
+        return Err(format!("{shown} has no client {client} that can have a token. Choose another name."));
+    }
+    let earlier_tokens = match (file.rights.clients.get(&client), debit.is_empty()) {
+        (Some(grants), true) => grants.tokens.len(),
+        (None, false) => 0,
+        (None, true) => return Err(format!("{shown} has no client {client}. Check the name, or add it with --debit.")),
+        (Some(_), false) => {
+            return Err(format!("{shown} already has a client {client}. To change its permissions, edit that file."));
+        }
+    };
+    if earlier_tokens > 1 {
         return Err(format!(
             "{client} has several tokens. Create a token with paxbank certs token alone, and replace the right one in \
              {shown}."
         ));
     }
 
-    // The token is written before its fingerprint, which could not bring it back.
-    let file = folder.join(format!("{client}.token"));
-    write_file(&file, format!("{token}\n"), 0o600)?;
+    let section = ["client", client.as_str()];
     let fingerprint = Fingerprint::of(token.as_bytes()).to_string();
-    access_file::set_values(&access, &[NewValue::new(&["client", client.as_str()], "tokens", json!([fingerprint]))])?;
+    let mut values = vec![NewValue::new(&section, "tokens", json!([fingerprint]))];
+    if !debit.is_empty() {
+        let patterns: Vec<_> = debit.iter().map(ToString::to_string).collect();
+        values.push(NewValue::new(&section, "debit", json!(patterns)));
+    }
+    access_file::checked_with(&access, &file.text, &values).map_err(|error| error.to_string())?;
+
+    // The token is written before its fingerprint, which could not bring it back.
+    let token_file = folder.join(format!("{client}.token"));
+    write_file(&token_file, format!("{token}\n"), 0o600)?;
+    access_file::set_values(&access, &values)?;
 
     remind_of_safe_copy(folder);
-    let effect = if grants.tokens.is_empty() { "It is accepted" } else { "It replaces the old one" };
-    let human = format!("{} has the new token of {client}. {effect} once each node has {shown}.", file.display());
-    Ok(Report { human, json: json!({ "token_file": file, "fingerprint": fingerprint, "access": access }) })
+    let effect = if earlier_tokens == 0 { "It is accepted" } else { "It replaces the old one" };
+    let human = format!("{} has the new token of {client}. {effect} once each node has {shown}.", token_file.display());
+    Ok(Report { human, json: json!({ "token_file": token_file, "fingerprint": fingerprint, "access": access }) })
 }
 
 /// Returns the token in `PAXBANK_TOKEN`, or in the file that `PAXBANK_TOKEN_FILE` names.

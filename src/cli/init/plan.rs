@@ -1,9 +1,8 @@
 //! The checked options of `paxbank init`, and the texts that follow from them: the settings and the next steps.
 
-use std::net::{IpAddr, Ipv6Addr};
+use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 
-use rustls::pki_types::ServerName;
 use serde_json::json;
 
 use super::Init;
@@ -11,15 +10,13 @@ use super::keys::{ADMIN, CREDENTIALS};
 use super::service::Service;
 use crate::cli::certs::{ACCESS, AUTHORITY};
 use crate::cli::node::NodeFlags;
+use crate::cli::servers::{CLIENT_PORT, HEAD_OFFICE, HTTP_PORT, INIT_HEADER, PEER_PORT, address_at, on_all_interfaces};
 use crate::cli::{Report, config, remark};
 use crate::platform::users::SystemUser;
 use crate::store::StoreAddress;
 use crate::types::shell::{paxbank, quoted, quoted_path};
 use crate::types::{Amount, NodeId, Unit};
-
-const PEER_PORT: u16 = 7001;
-const CLIENT_PORT: u16 = 8001;
-const HTTP_PORT: u16 = 8080;
+use crate::wire::access::rights::PLAIN;
 
 /// A head office that is about to be set up. Its paths are absolute.
 pub(super) struct HeadOffice {
@@ -32,14 +29,12 @@ pub(super) struct HeadOffice {
     pub(super) user: Option<String>,
 }
 
-pub(super) fn host(text: &str) -> Result<String, String> {
-    // A name from a DNS zone ends with a dot, which no client accepts in a certificate.
-    let text = text.trim_end_matches('.');
-    let is_wildcard = text.parse().is_ok_and(|address: IpAddr| address.is_unspecified());
-    if is_wildcard || ServerName::try_from(text).is_err() {
-        return Err("expected a name or address without a port, such as hq.example or 10.0.0.1".to_owned());
+/// Parses the name of the node, which is also that of its key and its settings in the folder.
+pub(super) fn name(text: &str) -> Result<NodeId, String> {
+    if ["access", "admin", "authority", "backup", "bank", PLAIN].iter().any(|taken| text.eq_ignore_ascii_case(taken)) {
+        return Err("the folder needs this name for something else, so choose another".to_owned());
     }
-    Ok(text.to_owned())
+    text.parse().map_err(|error| format!("{error}"))
 }
 
 fn absolute(path: &Path) -> Result<PathBuf, String> {
@@ -52,7 +47,8 @@ fn absolute(path: &Path) -> Result<PathBuf, String> {
 }
 
 impl HeadOffice {
-    pub(super) fn plan(Init { folder, host, currency: unit, opening, store, user }: Init) -> Result<Self, String> {
+    pub(super) fn plan(flags: Init) -> Result<Self, String> {
+        let Init { folder, name: node, host, currency: unit, opening, store, user } = flags;
         let folder = absolute(&folder)?;
         let store = match store {
             None => folder.join("store"),
@@ -68,7 +64,6 @@ impl HeadOffice {
             remark(warning);
         }
 
-        let node = "hq".parse().map_err(|error| format!("{error}"))?;
         Ok(Self { node, folder, store, host, unit, opening: amount, user })
     }
 
@@ -80,23 +75,24 @@ impl HeadOffice {
         self.folder.join(format!("{}.pem", self.node))
     }
 
+    fn is_head_office(&self) -> bool {
+        self.node.as_str() == HEAD_OFFICE
+    }
+
     fn store_address(&self) -> String {
         format!("redb:{}", self.store.display())
     }
 
-    fn is_ipv6(&self) -> bool {
-        self.host.parse::<Ipv6Addr>().is_ok()
-    }
-
     /// Returns the address at which other machines reach a port.
     fn address(&self, port: u16) -> String {
-        if self.is_ipv6() { format!("[{}]:{port}", self.host) } else { format!("{}:{port}", self.host) }
+        address_at(&self.host, port)
     }
 
     /// Returns the command in a form that does not depend on the working directory or the order of the options.
     pub(super) fn command(&self) -> String {
         paxbank("init")
             .arg(self.folder.display())
+            .option_if("name", (!self.is_head_office()).then_some(self.node))
             .option("host", &self.host)
             .option("currency", self.unit)
             .option("opening", self.unit.typed(self.opening))
@@ -105,10 +101,9 @@ impl HeadOffice {
             .to_string()
     }
 
-    /// Returns the text of `hq.toml`.
+    /// Returns the text of the node's settings.
     pub(super) fn settings(&self) -> String {
-        let wildcard = if self.is_ipv6() { "[::]" } else { "0.0.0.0" };
-        let listen = |port| format!("{wildcard}:{port}");
+        let listen = |port| on_all_interfaces(&self.host, port);
         // These values are the same in JSON and in TOML.
         let settings = [
             ("id", json!(self.node)),
@@ -125,7 +120,7 @@ impl HeadOffice {
 
         let given = settings.iter().filter(|(_, value)| !value.is_null());
         let lines: String = given.map(|(key, value)| format!("{key} = {value}\n")).collect();
-        format!("# Written by paxbank init. Never change id or opening, which identify the ledger.\n{lines}")
+        format!("{INIT_HEADER} Never change id or opening, which identify the ledger.\n{lines}")
     }
 
     pub(super) fn node_flags(&self) -> Result<NodeFlags, String> {
@@ -136,8 +131,9 @@ impl HeadOffice {
         let Self { node, folder, unit, opening, .. } = self;
         let console = cfg!(feature = "http").then(|| format!("https://{}", self.address(HTTP_PORT)));
 
+        let subject = if self.is_head_office() { "Head office" } else { "The first node" };
         let mut lines = vec![
-            format!("Head office is set up, with {} in the account {node}.", unit.show(*opening)),
+            format!("{subject} is set up, with {} in the account {node}.", unit.show(*opening)),
             format!("\nCredentials in {}:", folder.display()),
         ];
         lines.extend(CREDENTIALS.map(|(file, purpose)| format!("  {file:13}  {purpose}")));
@@ -166,10 +162,6 @@ impl HeadOffice {
                 config.display()
             );
         }
-        let backup_note = match self.is_ipv6() {
-            true => "   The unit paxbank-backup@ takes no IPv6 address, so give it a host name.\n",
-            false => "",
-        };
 
         let nodes = quoted(self.address(CLIENT_PORT));
         let admin = quoted_path(folder.join(ADMIN));
@@ -179,16 +171,18 @@ impl HeadOffice {
         format!(
             "
 Next steps:
-1. Open the ports {PEER_PORT} and {CLIENT_PORT} to the shops, and start head office:
+1. Open the ports {PEER_PORT} and {CLIENT_PORT} to the other machines, and start {node}:
      {start}
      export PAXBANK_NODES={nodes} PAXBANK_IDENTITY={admin}
 {name_note}2. Invite each shop, start its server with the invitation, and add it:
      {invite} SHOP --advance AMOUNT --http-listen SHOP_SERVER:{HTTP_PORT}
      paxbank members add SHOP --from {node} --cash AMOUNT --float AMOUNT
+   To keep settling while {node} is down, add two more voters in the same way:
+     {invite} NAME=HOST --voter
 3. If cards should expire, run paxbank expiry before you sell or import any.
 4. Run the backup on another machine, with backup.pem:
      paxbank export --follow bank.jsonl --nodes {nodes} --identity backup.pem
-{backup_note}5. Copy the keys and settings in {folder} to a safe place, now and after each change, but not the store.
+5. Copy the keys and settings in {folder} to a safe place, now and after each change, but not the store.
    Then delete the CA key {AUTHORITY} here.
 "
         )

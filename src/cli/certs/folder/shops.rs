@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::{Folder, party_name};
 use crate::cli::certs::authority::blocks;
 use crate::cli::node::kept::FROM_VOTERS;
+use crate::cli::servers::Servers;
 use crate::cli::{config, remark};
 use crate::input::access_file;
 use crate::input::storage::read;
@@ -44,7 +45,7 @@ impl Folder {
                     format!("the folder lacks NAME.pem. Run {invite} NAME, follow its advice, and then renew NAME")
                 }
                 Obstacle::OtherKey => {
-                    format!("the shop server has an earlier key. Run {invite} NAME, and take NAME.toml to each shop")
+                    format!("the server has an earlier key. Run {invite} NAME, and take NAME.toml to each of them")
                 }
                 Obstacle::OwnAccessFile => {
                     format!("the shop server has its own access file. Take {} to each shop", self.access().display())
@@ -76,6 +77,8 @@ impl Folder {
             return Some(Obstacle::OtherKey);
         }
         let settings = config::settings(&file, &invitation).ok()?;
-        (*settings.get("access")? != [FROM_VOTERS]).then_some(Obstacle::OwnAccessFile)
+        // The command itself prints how to copy the access file to an invited voter.
+        let is_voter = Servers::of(&self.path).has_invited(shop);
+        (!is_voter && *settings.get("access")? != [FROM_VOTERS]).then_some(Obstacle::OwnAccessFile)
     }
 }

@@ -1,24 +1,28 @@
-//! `paxbank invite`: writes the one file with which a shop joins the bank, and changes its settings later (D4, D5).
+//! `paxbank invite`: writes the one file with which a shop or a voter joins, and changes its settings later (D4, D5).
 
 mod bank;
+mod carried;
 mod file;
 mod limits;
+mod listeners;
 mod plan;
 
 use std::net::SocketAddr;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use clap::Args;
 use rustls::pki_types::ServerName;
 use serde_json::json;
 
 use self::bank::InvitingBank;
+use self::carried::CarriedFlags;
 use self::file::{Invitation, have_same_key, keep_earlier};
 use self::limits::LimitFlags;
-use self::plan::{Planner, ShopPlan, TillToken};
+use self::plan::{NodePlan, Planner, TillToken};
 use crate::cli::commands::NodesArgs;
 use crate::cli::node::flags::{address, peer};
-use crate::cli::{CommandFailure, Finished, Report, certs, config, remark};
+use crate::cli::servers::{BACKUP_ADDRESSES, PROMETHEUS_TARGETS, Servers, first_node_file};
+use crate::cli::{CommandFailure, Finished, Report, certs, remark};
 use crate::input::access_file;
 use crate::input::toml_edit::NewValue;
 use crate::input::toml_file::TomlText;
@@ -31,6 +35,9 @@ const EXAMPLES: &str = "Examples:
   paxbank node --config north.toml      in the shop
   paxbank members add north             at head office
 
+  A voter is started and added in the same way, and votes after paxbank members voters:
+  paxbank invite keys B=10.0.0.2 --voter
+
   For tills on other machines of the shop, and a voter whose address is another one from outside:
   paxbank invite keys north --http-listen 192.168.1.10:8080 --peer A=bank.example:7001
 
@@ -42,36 +49,44 @@ const EXAMPLES: &str = "Examples:
 const NOTES: &str = "\
 Exit status: 0 written, 2 usage error or a file cannot be read or written, 3 no node reachable.";
 
-/// Creates or updates the configuration of a shop that connects out to the voters.
+/// Creates or updates the configuration of a shop or a voter.
 ///
 /// NAME.toml contains the shop's identity and settings. The shop is a limited site: its limits and its till's
 /// permissions are added to the access file in the folder, and the till's token is written to NAME.token. The shop
-/// fetches the genesis and the access file from the voters. For an existing shop, only the settings that you pass are
-/// changed.
+/// fetches the genesis and the access file from the voters. A voter is a full node with its own copy of the access
+/// file. For an existing node, only the settings that you pass are changed.
 #[derive(Args)]
 #[command(before_long_help = EXAMPLES, after_long_help = NOTES)]
 pub(in crate::cli) struct Invite {
     /// The folder that paxbank init or paxbank certs new created.
     folder: PathBuf,
-    /// Name of the shop, with any other host names under which its tills reach it.
+    /// Name of the node, with the hosts under which its clients reach it. All machines must reach a voter's first host.
     #[arg(value_name = "NAME[=HOST,...]", value_parser = shop, required_unless_present = "all")]
     shop: Option<(NodeId, Vec<String>)>,
-    /// Change all shops that were invited.
-    #[arg(long, conflicts_with_all = ["shop", "client_listen", "http_listen"])]
+    /// Invite a full node that listens for peers, so that it can vote. It uses the ports 7001, 8001 and 8080.
+    #[arg(long, conflicts_with_all = ["all", "new_token"])]
+    voter: bool,
+    /// Change all shops that were invited. Invited voters get only new addresses and certificates.
+    #[arg(long, conflicts_with_all = ["shop", "peer_listen", "client_listen", "http_listen"])]
     all: bool,
     /// A voter, and its address for peers as the shop reaches it [default: the address that the voter reports].
     #[arg(long = "peer", value_name = "NAME=HOST:PORT", value_delimiter = ',', value_parser = peer)]
     peers: Vec<(NodeId, String)>,
-    /// Address on which the shop accepts its own clients [default: 127.0.0.1:8001].
+    /// Address on which a voter accepts its peers.
+    #[arg(long, value_name = "HOST:PORT", value_parser = address)]
+    peer_listen: Option<String>,
+    /// Address on which the node accepts clients [default for a shop: 127.0.0.1:8001].
     #[arg(long, value_name = "HOST:PORT", value_parser = address)]
     client_listen: Option<String>,
-    /// Address on which the shop serves HTTP.
+    /// Address on which the node serves HTTP.
     #[arg(long, value_name = "HOST:PORT", value_parser = address)]
     http_listen: Option<String>,
     /// The most that the shop lends a customer from float@NAME while it is offline. Repeat the flag for other units:
     /// "500 PTS" is lent from pts-float@NAME if that unit is for pts-*.
     #[arg(long, value_name = "AMOUNT")]
     advance: Vec<String>,
+    #[command(flatten)]
+    carried: CarriedFlags,
     /// Replace the token of the shop's till. An offline shop accepts the old token until it reconnects.
     #[arg(long, conflicts_with_all = ["all", "unlimited"])]
     new_token: bool,
@@ -100,8 +115,12 @@ impl Invite {
     /// listens or dials.
     fn check_flags(&self, bank: &InvitingBank) -> Result<(), String> {
         match self.shop {
-            Some((name, _)) if bank.voters.contains(&name) => {
-                return Err(format!("{name} is a voter. Give the shop another name."));
+            Some((name, _)) if Servers::of(&self.folder).is_first(name) => {
+                let file = first_node_file(&self.folder);
+                return Err(format!(
+                    "{name} is a voter with its own settings, {}. Edit that file, or choose another name.",
+                    file.display()
+                ));
             }
             Some((name, _)) if bank.left.contains(&name) => return Err(name_is_used_up(name)),
             _ => {}
@@ -109,8 +128,8 @@ impl Invite {
         if let Some((other, _)) = self.peers.iter().find(|(peer, _)| !bank.voters.contains(peer)) {
             return Err(format!("--peer names {other}, and the voters are {}", nodes_text(&bank.voters)));
         }
-        let mut addresses =
-            self.http_listen.iter().chain(&self.client_listen).chain(self.peers.iter().map(|(_, at)| at));
+        let listens = self.http_listen.iter().chain(&self.client_listen).chain(&self.peer_listen);
+        let mut addresses = listens.chain(self.peers.iter().map(|(_, at)| at));
         let has_host =
             |at: &str| at.parse::<SocketAddr>().is_ok() || ServerName::try_from(certs::bare_host(at)).is_ok();
         match addresses.find(|at| !has_host(at)) {
@@ -119,15 +138,16 @@ impl Invite {
         }
     }
 
-    fn plans(&self, bank: &InvitingBank) -> Result<Vec<ShopPlan>, String> {
+    fn plans(&self, bank: &InvitingBank) -> Result<Vec<NodePlan>, String> {
         let path = self.folder.join(certs::ACCESS);
         let access = access_file::read_even_if_empty(&path).map_err(|error| error.to_string())?;
         let text = TomlText::new(&path, &access.text);
         let access_table = &text.parse().map_err(|error| error.to_string())?;
-        let planner = Planner { flags: self, bank, access: &access, access_table };
+        let servers = &Servers::of(&self.folder);
+        let planner = Planner { flags: self, bank, servers, access: &access, access_table };
 
         // The plans depend on each shop's key and role, and on whether that key is revoked.
-        for shop in self.shop.as_ref().map_or_else(|| planner.all_shops(), |(name, _)| vec![*name]) {
+        for shop in self.shop.as_ref().map_or_else(|| planner.all_nodes(), |(name, _)| vec![*name]) {
             if let Some(identity) = Invitation::read(&self.folder, shop)?.identity() {
                 certs::recover_identity(&self.folder, shop, &identity)?;
             }
@@ -135,7 +155,7 @@ impl Invite {
 
         let shops = match &self.shop {
             Some((name, hosts)) => return Ok(vec![planner.plan(*name, hosts)?]),
-            None => planner.all_shops(),
+            None => planner.all_nodes(),
         };
         if shops.is_empty() {
             return Err(format!("{} has no shop. Invite each shop by name first", path.display()));
@@ -144,7 +164,7 @@ impl Invite {
     }
 
     /// Writes all files, unless the access file would be invalid.
-    fn write(&self, bank: &InvitingBank, plans: &[ShopPlan]) -> Result<Report, String> {
+    fn write(&self, bank: &InvitingBank, plans: &[NodePlan]) -> Result<Report, String> {
         let access = self.folder.join(certs::ACCESS);
         let read_access = || certs::read_file(&access).map(Option::unwrap_or_default);
         let before = read_access()?;
@@ -168,32 +188,38 @@ impl Invite {
             certs::remind_of_safe_copy(&self.folder);
         }
 
-        let mut lines = vec![match read_access()? == before {
-            true => format!("{} stays as it is.", access.display()),
-            false if bank.voters.iter().all(|voter| self.is_access_file_of(*voter, &access)) => {
+        let servers = Servers::of(&self.folder);
+        let is_member = |node: NodeId| !bank.left.contains(&node);
+        servers.write_addresses(is_member)?;
+
+        let has_changed = read_access()? != before;
+        let copy_commands = if has_changed { servers.copy_commands(is_member) } else { Vec::new() };
+        let is_in_force =
+            copy_commands.is_empty() && bank.voters.iter().all(|voter| servers.is_run_from_folder(*voter));
+        let mut lines = vec![match has_changed {
+            false => format!("{} stays as it is.", access.display()),
+            true if is_in_force => {
                 format!("{} has changed, and takes effect within seconds at connected sites.", access.display())
             }
-            false => format!("{} has changed: copy it to the voters.", access.display()),
+            true => format!("{} has changed: copy it to the voters.", access.display()),
         }];
-        lines.extend(written.iter().map(|shop| shop.human.clone()).filter(|text| !text.is_empty()));
+        lines.extend(copy_commands.iter().map(|command| format!("  {command}")));
+        lines.extend(written.iter().map(|node| node.human.clone()).filter(|text| !text.is_empty()));
 
-        let mut shops: Vec<_> = written.into_iter().map(|shop| shop.json).collect();
-        let json = if self.all { json!({ "shops": shops }) } else { shops.remove(0) };
+        let of_role = |is_voter: bool| {
+            let nodes = plans.iter().zip(&written).filter(|(plan, _)| plan.is_voter == is_voter);
+            nodes.map(|(_, node)| node.json.clone()).collect::<Vec<_>>()
+        };
+        let mut json = match self.all {
+            true => json!({ "shops": of_role(false), "invited_voters": of_role(true) }),
+            false => written[0].json.clone(),
+        };
+        json["copy_commands"] = json!(copy_commands);
         Ok(Report { human: lines.join("\n"), json })
     }
 
-    /// Returns true if the folder has settings of a voter that name this very file, as those of `paxbank init` do.
-    fn is_access_file_of(&self, voter: NodeId, access: &Path) -> bool {
-        let path = self.folder.join(format!("{voter}.toml"));
-        let Ok(Some(saved)) = certs::read_file(&path) else { return false };
-        let Some(named) = config::node_flags(&path, &saved).ok().and_then(|flags| flags.access) else {
-            return false;
-        };
-        named.is_absolute() && named.canonicalize().is_ok_and(|named| access.canonicalize().ok() == Some(named))
-    }
-
     /// Returns the identity for the invitation of a shop. `--all` writes no invitation that does not exist.
-    fn identity(&self, plan: &ShopPlan) -> Result<Option<String>, String> {
+    fn identity(&self, plan: &NodePlan) -> Result<Option<String>, String> {
         if self.all && !plan.invitation.exists() {
             return Ok(None);
         }
@@ -206,33 +232,33 @@ impl Invite {
 
         let identity = certs::node_identity(&self.folder, &plan.identity)?;
         if before.is_some_and(|before| !have_same_key(&before, &identity)) {
-            remark(format_args!("{name} has a new key, so you must copy {name}.toml to the shop"));
+            remark(format_args!("{name} has a new key, so you must copy {name}.toml to its server"));
         }
         Ok(Some(identity))
     }
 
-    /// Writes the invitation of a shop. Reports all changes of the shop, and what is left to do.
+    /// Writes the invitation of a node. Reports all changes of the node, and what is left to do.
     fn write_invitation(
         &self,
         bank: &InvitingBank,
-        plan: &ShopPlan,
+        plan: &NodePlan,
         identity: Option<String>,
     ) -> Result<Report, String> {
-        let ShopPlan { invitation, identity: wanted, .. } = plan;
+        let NodePlan { invitation, identity: wanted, .. } = plan;
         let name = wanted.node;
         let file = invitation.path.display();
 
         let is_new = !self.all && !bank.members.contains(&name);
         // The voters cannot announce an address to a shop that has lost them.
         let needs_addresses = bank.missing.contains(&name) && !self.peers.is_empty();
-        let mut must_be_carried = is_new || needs_addresses;
+        let mut must_be_carried = is_new || needs_addresses || plan.needs_file;
 
         if let Some(identity) = identity {
             let has_new_key = !invitation.has_key_of(&identity);
             if has_new_key && invitation.value("bank") != Some(&bank.cluster.to_string()) {
                 keep_earlier(&invitation.path, "the key of a shop of another bank")?;
             }
-            let needs_file = plan.listens_elsewhere || needs_addresses || has_new_key;
+            let needs_file = plan.needs_file || needs_addresses || has_new_key;
             let has_changed = invitation.write(&plan.text, &identity, !self.all || needs_file)?;
             must_be_carried |= has_changed && needs_file;
         }
@@ -244,7 +270,9 @@ impl Invite {
         if self.new_token {
             lines.push(format!("If {name} is offline, it accepts the old token until it reconnects."));
         }
-        if is_new {
+        if plan.is_voter {
+            lines.extend(self.next_step_of_voter(plan, is_new, must_be_carried));
+        } else if is_new {
             let start = paxbank("node --config").arg(&file);
             let add = paxbank("members add").arg(name);
             lines.push(format!("{file} has the key of {name}. Take it to the shop, and run there: {start}"));
@@ -273,10 +301,41 @@ impl Invite {
         }));
 
         let json = json!({
-            "similar": plan.similar,
+            "similar": plan.similar, "voter": plan.is_voter,
             "invited": name, "file": invitation.path, "bank": bank.cluster, "voters": plan.voters,
             "limited": wanted.is_limited, "token_file": token_file, "changed": changes, "take_file": must_be_carried,
         });
         Ok(Report { human: lines.join("\n"), json })
+    }
+
+    fn next_step_of_voter(&self, plan: &NodePlan, is_new: bool, must_be_carried: bool) -> Vec<String> {
+        let name = plan.identity.node;
+        let file = plan.invitation.path.display();
+        if !is_new {
+            let voters = nodes_text(plan.voters.keys());
+            return match (must_be_carried, self.all) {
+                (true, _) => vec![format!("Take {file} to the voter {name}, and restart it.")],
+                (false, false) => {
+                    vec![format!("{file} lists the voters {voters}. Keep it for a new server of {name}.")]
+                }
+                (false, true) => Vec::new(),
+            };
+        }
+
+        let servers = Servers::of(&self.folder);
+        let start = paxbank("node --config").arg(&file);
+        let add = paxbank("members add").arg(name);
+        let mut lines =
+            vec![format!("{file} has the key of {name}, a full node. Its server also needs the access file:")];
+        lines.extend(servers.copy_commands(|node| node == name).iter().map(|command| format!("  {command}")));
+        lines.push(format!("Take {file} to that server, and run there: {start}"));
+        lines.push(format!("Then run here: {add}"));
+        lines.push(format!("{name} votes once paxbank members voters names it."));
+        if self.folder.join(BACKUP_ADDRESSES).exists() {
+            lines.push(format!(
+                "The backup then needs the new {BACKUP_ADDRESSES}, and Prometheus {PROMETHEUS_TARGETS}."
+            ));
+        }
+        lines
     }
 }

@@ -67,7 +67,8 @@ async fn init_says_what_a_name_or_an_ipv6_address_needs() {
     office.ok("openssl verify -CAfile keys/bank.pem -verify_hostname hq.example keys/hq.pem").await;
 
     let steps = office.ok(&INIT.replace("127.0.0.1", "::1").replace("keys", "six")).await;
-    assert!(steps.contains("paxbank-backup@ takes no IPv6 address") && !steps.contains("0.0.0.0"), "{steps}");
+    assert!(steps.contains("https://[::1]:8080") && !steps.contains("0.0.0.0"), "{steps}");
+    office.ok("grep -Fx 'PAXBANK_NODES=[::1]:8001' six/backup.env").await;
 }
 
 #[tokio::test]

@@ -1,4 +1,4 @@
-//! The file that `paxbank invite` writes: the settings of a shop, with its identity.
+//! The file that `paxbank invite` writes: the settings of a shop or a voter, with its identity.
 //!
 //! The folder of the certificates has a copy, so that a later command knows the settings when the file is in the shop.
 
@@ -50,6 +50,28 @@ impl Invitation {
         self.settings.get(key)?.first()
     }
 
+    /// Returns true if the invitation is that of a voter, or of a node that is meant to become one.
+    pub(super) fn listens_for_peers(&self) -> bool {
+        self.value("peer-listen").is_some() && !self.dials_out()
+    }
+
+    pub(super) fn dials_out(&self) -> bool {
+        self.value("dial-out").is_some_and(|value| value == "true")
+    }
+
+    /// Returns true if one of these settings has another value in the invitation. Null stands for a missing key.
+    pub(super) fn differs_from(&self, settings: &[(&str, Value)]) -> bool {
+        let text = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
+        settings.iter().any(|(key, value)| {
+            let wanted: Vec<String> = match value {
+                Value::Null => Vec::new(),
+                Value::Array(entries) => entries.iter().map(text).collect(),
+                single => vec![text(single)],
+            };
+            self.settings.get(*key).cloned().unwrap_or_default() != wanted
+        })
+    }
+
     /// Parses the list under a key. One text may have several values with commas between them, as a flag may.
     pub(super) fn list<T>(&self, key: &str, parse: fn(&str) -> Result<T, String>) -> Result<Vec<T>, String> {
         self.settings.get(key).into_iter().flatten().flat_map(|text| text.split(',')).map(parse).collect()
@@ -65,7 +87,7 @@ impl Invitation {
         let given = settings.iter().filter(|(_, value)| !value.is_null());
         let lines: String = given.map(|(key, value)| format!("{key} = {value}\n")).chain(added).collect();
         let text = format!("{HEADER}\n{lines}");
-        config::node_flags(&self.path, &text).map_err(|why| format!("the shop would not start: {why}"))?;
+        config::node_flags(&self.path, &text).map_err(|why| format!("the node would not start: {why}"))?;
         Ok(text)
     }
 

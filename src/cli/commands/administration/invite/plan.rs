@@ -1,10 +1,9 @@
-//! The changes that `paxbank invite` makes for one shop. A flag that is not given changes nothing.
+//! The changes that `paxbank invite` makes for one shop or voter. A flag that is not given changes nothing.
 //!
-//! A plan covers the shop's *identity* (its key and certificate), its *invitation* (the file with which its node
+//! A plan covers the node's *identity* (its key and certificate), its *invitation* (the file with which its node
 //! starts), and the *access file* (the limits, rights and settings that it gets from the voters).
 
 use std::collections::BTreeMap;
-use std::net::SocketAddr;
 use std::path::PathBuf;
 
 use serde_json::json;
@@ -14,10 +13,12 @@ use super::Invite;
 use super::bank::InvitingBank;
 use super::file::Invitation;
 use super::limits::{Till, with_all};
+use super::listeners::Listeners;
 use crate::cli::certs::token::new_token;
 use crate::cli::certs::{WantedIdentity, read_file};
 use crate::cli::node::flags::{float, peer};
 use crate::cli::node::kept::FROM_VOTERS;
+use crate::cli::servers::Servers;
 use crate::input::access_file::{AccessFile, SETTINGS};
 use crate::input::toml_edit::NewValue;
 use crate::ledger::Float;
@@ -26,10 +27,10 @@ use crate::wire::access::Identity;
 use crate::wire::access::identity::Fingerprint;
 use crate::wire::access::settings::{NodeSettings, override_floats};
 
-const CLIENT_LISTEN: &str = "127.0.0.1:8001";
-
-/// The changes for one shop, which are checked, and not written yet.
-pub(super) struct ShopPlan {
+/// The changes for one node, which are checked, and not written yet.
+pub(super) struct NodePlan {
+    /// True for a full node that listens for peers, whether or not it has a vote yet.
+    pub(super) is_voter: bool,
     pub(super) identity: WantedIdentity,
     /// True if the shop has a valid certificate, whose role and hosts stay as they are.
     pub(super) keeps_certificate: bool,
@@ -37,8 +38,8 @@ pub(super) struct ShopPlan {
     /// The new text of the invitation, without the identity.
     pub(super) text: String,
     pub(super) voters: BTreeMap<NodeId, String>,
-    /// True if the shop gets another address for its tills, which only its own file can tell it.
-    pub(super) listens_elsewhere: bool,
+    /// True if a setting changes that only the node's own file can tell it, such as an address at which it listens.
+    pub(super) needs_file: bool,
     /// The changes of the access file.
     pub(super) values: Vec<NewValue>,
     pub(super) token: Option<TillToken>,
@@ -58,13 +59,14 @@ pub(super) struct TillToken {
 pub(super) struct Planner<'a> {
     pub(super) flags: &'a Invite,
     pub(super) bank: &'a InvitingBank,
+    pub(super) servers: &'a Servers<'a>,
     pub(super) access: &'a AccessFile,
     pub(super) access_table: &'a DeTable<'a>,
 }
 
 impl Planner<'_> {
-    /// Returns the shops that `--all` changes: those that have limits, dial out or were invited, unless they are shut out.
-    pub(super) fn all_shops(&self) -> Vec<NodeId> {
+    /// Returns the nodes that `--all` changes: those that have limits, dial out or were invited, unless they are shut out.
+    pub(super) fn all_nodes(&self) -> Vec<NodeId> {
         let InvitingBank { members, voters, left, dialling_out, .. } = self.bank;
         let sites = &self.access.rights.sites;
         let is_invited = |node: NodeId| {
@@ -72,7 +74,8 @@ impl Planner<'_> {
         };
         let unlimited = members.iter().filter(|node| !sites.contains_key(node) && is_invited(**node));
         let shops = sites.keys().chain(unlimited).copied();
-        shops.filter(|node| !voters.contains(node) && !left.contains(node) && !self.is_withdrawn(*node)).collect()
+        let invited = shops.filter(|node| !voters.contains(node) || self.servers.has_invited(*node));
+        invited.filter(|node| !left.contains(node) && !self.is_withdrawn(*node)).collect()
     }
 
     fn is_withdrawn(&self, shop: NodeId) -> bool {
@@ -84,65 +87,108 @@ impl Planner<'_> {
         Identity::read(&self.flags.folder.join(format!("{shop}.pem"))).ok()
     }
 
-    /// Returns the changes for a shop. Flags override its earlier invitation, which overrides the defaults.
-    pub(super) fn plan(&self, shop: NodeId, hosts: &[String]) -> Result<ShopPlan, String> {
+    /// Returns the changes for a node. Flags override its earlier invitation, which overrides the defaults.
+    pub(super) fn plan(&self, node: NodeId, hosts: &[String]) -> Result<NodePlan, String> {
         let Self { flags, bank, .. } = self;
-        let invitation = Invitation::read(&flags.folder, shop)?;
-        let settings = self.access.rights.settings.get(&shop).cloned().unwrap_or_default();
-        let earlier = |key| invitation.value(key);
-        let client_listen = flags.client_listen.as_ref().or(earlier("client-listen")).map_or(CLIENT_LISTEN, |at| at);
-        let http_listen = flags.http_listen.as_ref().or(earlier("http-listen"));
-        let listens_elsewhere =
-            earlier("client-listen").is_some_and(|at| at != client_listen || http_listen != earlier("http-listen"));
+        let invitation = Invitation::read(&flags.folder, node)?;
+        let settings = self.access.rights.settings.get(&node).cloned().unwrap_or_default();
+        let is_voter = self.is_voter(node, &invitation)?;
+        let listeners = match is_voter {
+            true => Listeners::of_voter(flags, node, &invitation, hosts)?,
+            false => Listeners::of_shop(flags, &invitation, hosts),
+        };
+        let listens_elsewhere = invitation.exists() && invitation.differs_from(&listeners.settings);
+
+        // `--all` changes how the shops lend, but not the voters.
+        let takes_lending = !(flags.all && is_voter);
+        let limits: &[String] = if takes_lending { &flags.advance } else { &[] };
+        let carried = if takes_lending { flags.carried.settings()? } else { Vec::new() };
 
         // For each unit, `--advance` overrides the float of the access file, which overrides that of the invitation.
         let invited_floats = invitation.list("advance", float)?;
         let current_floats = override_floats(&invited_floats, &settings.floats);
-        let named_floats =
-            flags.advance.iter().map(|limit| float_with_limit(shop, limit, &current_floats, &bank.units));
+        let named_floats = limits.iter().map(|limit| float_with_limit(node, limit, &current_floats, &bank.units));
         let named_floats = named_floats.collect::<Result<Vec<_>, _>>().map_err(|why| format!("--advance: {why}"))?;
         let floats = float_texts(&current_floats, &named_floats);
 
-        let voters = self.voter_addresses(&invitation)?;
-        let text = invitation.text_with(&[
-            ("id", json!(shop)),
-            ("bank", json!(bank.cluster.to_string())),
-            ("dial-out", json!(true)),
+        // A shop follows its bank through a restore, but a voter must be told the new id (B8).
+        let cluster = ("bank", json!(bank.cluster.to_string()));
+        let is_of_lost_bank = is_voter && invitation.differs_from(std::slice::from_ref(&cluster));
+        let needs_file = listens_elsewhere || is_of_lost_bank || invitation.differs_from(&carried);
+
+        let voters = self.voter_addresses(node, &invitation)?;
+        let mut lines = vec![
+            ("id", json!(node)),
+            cluster,
+            ("dial-out", json!((!is_voter).then_some(true))),
             ("peer", json!(voters.iter().map(|(voter, at)| format!("{voter}={at}")).collect::<Vec<_>>())),
-            ("client-listen", json!(client_listen)),
-            ("http-listen", json!(http_listen)),
-            ("access", json!(earlier("access").map_or(FROM_VOTERS, |file| file))),
-            ("advance", json!((!floats.is_empty()).then_some(floats))),
-        ])?;
+        ];
+        lines.extend(listeners.settings);
+        lines.push(("access", json!(self.access_setting(is_voter, &invitation))));
+        lines.push(("advance", json!((!floats.is_empty()).then_some(floats))));
+        lines.extend(carried);
+        let text = invitation.text_with(&lines)?;
 
-        let exists = flags.all || invitation.exists() || bank.members.contains(&shop);
-        let is_limited = self.is_limited(shop, exists);
+        let exists = flags.all || invitation.exists() || bank.members.contains(&node);
+        let is_limited = !is_voter && self.is_limited(node, exists);
         let keeps_hosts = invitation.exists() && hosts.is_empty() && !listens_elsewhere;
-        let keeps_role = self.identity_of(shop).is_some_and(|own| own.is_limited() == is_limited);
-        let keeps_certificate = keeps_hosts && keeps_role && !self.is_withdrawn(shop);
-        let hosts = certificate_hosts(hosts, http_listen.map(String::as_str).into_iter().chain([client_listen]));
-        let identity = WantedIdentity { node: shop, is_limited, hosts };
+        let keeps_role = self.identity_of(node).is_some_and(|own| own.is_limited() == is_limited);
+        let keeps_certificate = keeps_hosts && keeps_role && !self.is_withdrawn(node);
 
-        let values = self.settings_values(shop, exists, &settings, &named_floats);
-        let similar = if exists { None } else { self.similar_site(shop) };
-        let mut plan = ShopPlan {
-            identity,
+        let mut plan = NodePlan {
+            is_voter,
+            identity: WantedIdentity { node, is_limited, hosts: listeners.hosts },
             keeps_certificate,
             invitation,
             text,
             voters,
-            listens_elsewhere,
-            values,
+            needs_file,
+            values: self.settings_values(node, exists, &settings, &named_floats),
             token: None,
-            similar,
+            similar: if exists || is_voter { None } else { self.similar_site(node) },
         };
         if is_limited {
-            self.add_limits(shop, &mut plan)?;
+            self.add_limits(node, &mut plan)?;
         }
         if flags.new_token {
-            self.replace_token(shop, &mut plan)?;
+            self.replace_token(node, &mut plan)?;
         }
         Ok(plan)
+    }
+
+    /// Returns true if a node gets a voter's invitation. Fails if the flags are those of the other role, because a
+    /// shop must not get a voter's key by mistake, and a voter must never dial out or have limits.
+    fn is_voter(&self, node: NodeId, invitation: &Invitation) -> Result<bool, String> {
+        let Self { flags, bank, .. } = self;
+        let votes = bank.voters.contains(&node);
+        let is_limited = self.access.rights.sites.contains_key(&node)
+            || self.identity_of(node).is_some_and(|identity| identity.is_limited());
+        let is_shop = !votes && (is_limited || invitation.dials_out() || bank.dialling_out.contains(&node));
+
+        if votes && !flags.voter && !invitation.exists() {
+            return Err(format!("{node} is a voter. Give the shop another name, or pass --voter for that node."));
+        }
+        if is_shop && flags.voter {
+            return Err(format!("{node} was invited as a shop, and cannot vote. Give the voter another name."));
+        }
+
+        let is_voter = votes || flags.voter || !is_shop && invitation.listens_for_peers();
+        if is_voter && flags.limits.names_a_limit() && !flags.all {
+            return Err(format!("{node} is a voter, and only a shop can have limits."));
+        }
+        if !is_voter && flags.peer_listen.is_some() {
+            return Err("A shop accepts no peers. Remove --peer-listen, or add --voter.".to_owned());
+        }
+        Ok(is_voter)
+    }
+
+    /// Returns the source of a node's access file. A voter needs its own copy, because the shops get theirs from it.
+    fn access_setting(&self, is_voter: bool, invitation: &Invitation) -> String {
+        match invitation.value("access").filter(|source| *source != FROM_VOTERS) {
+            Some(file) => file.clone(),
+            None if is_voter => self.servers.access_path().display().to_string(),
+            None => FROM_VOTERS.to_owned(),
+        }
     }
 
     fn similar_site(&self, shop: NodeId) -> Option<NodeId> {
@@ -163,13 +209,14 @@ impl Planner<'_> {
     }
 
     /// Returns the addresses for the invitation: those of the flags, else its own, else those that the voters report.
-    fn voter_addresses(&self, invitation: &Invitation) -> Result<BTreeMap<NodeId, String>, String> {
+    fn voter_addresses(&self, node: NodeId, invitation: &Invitation) -> Result<BTreeMap<NodeId, String>, String> {
         let mut addresses = self.bank.addresses.clone();
         let invited = invitation.list("peer", peer)?.into_iter();
         addresses.extend(invited.filter(|(voter, _)| self.bank.voters.contains(voter)));
         addresses.extend(self.flags.peers.iter().cloned());
+        addresses.remove(&node);
         match addresses.is_empty() {
-            true => Err("no voter has reported its address. Start a voter with this version of paxbank".to_owned()),
+            true => Err("no other voter has reported its address. Start one, or pass --peer".to_owned()),
             false => Ok(addresses),
         }
     }
@@ -198,7 +245,7 @@ impl Planner<'_> {
     }
 
     /// Adds the limits of the shop to a plan, and the rights of its till.
-    fn add_limits(&self, shop: NodeId, plan: &mut ShopPlan) -> Result<(), String> {
+    fn add_limits(&self, shop: NodeId, plan: &mut NodePlan) -> Result<(), String> {
         let Invite { limits, all, .. } = self.flags;
         let before = self.access.rights.sites.get(&shop);
         if *all && before.is_none() {
@@ -220,7 +267,7 @@ impl Planner<'_> {
     }
 
     /// Gives the till of a shop a new token. Fails if that could revoke the wrong one.
-    fn replace_token(&self, shop: NodeId, plan: &mut ShopPlan) -> Result<(), String> {
+    fn replace_token(&self, shop: NodeId, plan: &mut NodePlan) -> Result<(), String> {
         let tills = self.tills_of(shop);
         let sections = self.access.rights.clients.iter().filter(|(name, _)| tills.contains(&name.to_string()));
         let old: Vec<_> = sections.flat_map(|(_, grants)| &grants.tokens).collect();
@@ -304,13 +351,6 @@ fn float_texts(floats: &[Float], named: &[Float]) -> Vec<String> {
     let mut texts: Vec<_> = all.iter().map(ToString::to_string).collect();
     texts.sort();
     texts
-}
-
-/// Returns the hosts for the certificate, which browsers and tills check.
-fn certificate_hosts<'a>(named: &[String], listens: impl Iterator<Item = &'a str>) -> Vec<String> {
-    let names_host = |at: &&str| !at.parse().is_ok_and(|at: SocketAddr| at.ip().is_unspecified());
-    let usual = listens.filter(names_host).chain(["localhost", "127.0.0.1"]).map(str::to_owned);
-    named.iter().cloned().chain(usual).collect()
 }
 
 #[cfg(test)]

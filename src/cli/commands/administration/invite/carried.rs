@@ -1,0 +1,30 @@
+//! Settings that exist only in an invitation, so that somebody must carry each change to the node.
+//!
+//! The voters could pass them on in the access file, but a node of the last release rejects a file with a new key.
+
+use clap::Args;
+use serde_json::{Value, json};
+
+#[derive(Args)]
+pub(super) struct CarriedFlags {
+    /// Let the floats also lend to holds, to pack accounts, or to both. The word none ends that.
+    #[arg(long, value_name = "holds,packs", value_delimiter = ',', value_parser = ["holds", "packs", "none"],
+          hide_possible_values = true)]
+    advance_also: Vec<String>,
+}
+
+impl CarriedFlags {
+    /// Returns the settings whose flags are given. Null removes a setting, and all other settings stay as they are.
+    pub(super) fn settings(&self) -> Result<Vec<(&'static str, Value)>, String> {
+        let mut settings = Vec::new();
+        match &self.advance_also[..] {
+            [] => {}
+            [word] if word == "none" => settings.push(("advance-also", Value::Null)),
+            words if words.iter().any(|word| word == "none") => {
+                return Err("--advance-also takes either none, or holds and packs.".to_owned());
+            }
+            words => settings.push(("advance-also", json!(words))),
+        }
+        Ok(settings)
+    }
+}
