@@ -57,10 +57,10 @@ With --continue, the bank keeps its history: heights, ids, references, refunds, 
 and statements. It gets a new cluster id, so its nodes and those of the lost bank reject each other. No source is
 changed.
 
---into does the same for a head office from paxbank init, whose only voter is hq. Stop the old head office, copy its
-folder back, and pass the backup together with exports from two shops. The command creates the store, updates hq.toml,
-and sets the owners and modes of the files. It is safe to repeat, and replaces an earlier restore only if that has
-admitted and paid nothing.
+--into does the same for the node from paxbank init, which becomes the only voter until the others have rejoined. Stop
+the old voters, copy the folder back, and pass the backup together with exports from two shops. The command creates the
+store, updates the settings, and sets the owners and modes of the files. It is safe to repeat, and replaces an earlier
+restore only if that has admitted and paid nothing.
 
 Without either flag, the command keeps only the balances, so it asks first, and a script needs --yes. The new bank
 knows none of the old ids and references, so a retried payment is made again. It has no holds or debts, and all
@@ -110,7 +110,7 @@ pub(in crate::cli) struct Restore {
     /// Use a truncated export up to its last complete block. The report lists the blocks that it lacks.
     #[arg(long)]
     allow_truncated: bool,
-    /// Without --continue or --into, keep only the balances without being asked.
+    /// Do not ask before keeping only the balances, or before --into gives up other voters.
     #[arg(long)]
     yes: bool,
     #[command(flatten)]
@@ -144,7 +144,8 @@ impl RestoreSource {
 impl Restore {
     pub(in crate::cli::commands) async fn run(self, output: Output) -> Result<Finished, CommandFailure> {
         if let Some(folder) = &self.into {
-            return Ok(unless_interrupted(self.restore_into(folder), "Run the command again.").await?.into());
+            let restored = self.restore_into(folder, Consent::new(self.yes, output));
+            return Ok(unless_interrupted(restored, "Run the command again.").await?.into());
         }
 
         let out = self.out.as_deref().ok_or_else(|| CommandFailure::usage("Pass --out or --into."))?;

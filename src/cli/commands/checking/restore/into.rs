@@ -1,5 +1,7 @@
 //! `paxbank restore --into`: brings back the head office that `paxbank init` has set up (B9).
 //!
+//! That node becomes the only voter. Any other voters rejoin with empty stores, and get their votes back afterwards.
+//!
 //! The new store is built in a *staging* directory inside the store's directory, and its files get their final names
 //! last. An interrupted run therefore leaves nothing that a node would serve, and the next run starts over.
 
@@ -18,16 +20,19 @@ use self::store::{StoreContent, StoreDirectory};
 use super::continuing::ContinuedChain;
 use super::report::report;
 use super::{Restore, RestoredFile};
+use crate::cli::consent::Consent;
 use crate::cli::init::lock_folder;
 use crate::cli::init::service::Service;
 use crate::cli::node::create_restored_store;
+use crate::cli::servers::Servers;
 use crate::cli::{CommandFailure, Report};
 use crate::ledger::{Bank, Genesis};
 use crate::platform::users::SystemUser;
-use crate::types::{Hash, Height, nodes_text};
+use crate::types::shell::{ShellCommand, paxbank};
+use crate::types::{Hash, Height, NodeId, nodes_text};
 
 impl Restore {
-    pub(super) async fn restore_into(&self, folder: &Path) -> Result<Report, CommandFailure> {
+    pub(super) async fn restore_into(&self, folder: &Path, consent: Consent) -> Result<Report, CommandFailure> {
         let user = self.user.as_deref().map(SystemUser::named).transpose().map_err(CommandFailure::usage)?;
         let settings = OfficeSettings::read(folder)?;
         let _lock = lock_folder(folder)?;
@@ -38,7 +43,12 @@ impl Restore {
         let staging = store.stage(user)?;
         let file = staging.path().join("restored.jsonl");
         let voters = [settings.flags.id].into();
-        let chain = self.write_chain(&file, voters, |genesis, bank| check_lost_bank(&settings, genesis, bank)).await?;
+        let mut lost_voters = BTreeSet::new();
+        let check = |genesis: &Genesis, bank: &Bank| {
+            lost_voters = bank.members().voters().cloned().unwrap_or_else(|| bank.nodes().collect());
+            check_lost_bank(&settings, genesis, &lost_voters, consent)
+        };
+        let chain = self.write_chain(&file, voters, check).await?;
 
         // The node may have been started meanwhile.
         let content = store.content()?;
@@ -50,7 +60,7 @@ impl Restore {
         {
             check_not_shorter(&settings, &chain, height)?;
             settings.set_owners(user)?;
-            let report = report_unchanged(&settings, cluster, height, &self.next_steps(&settings, user));
+            let report = report_unchanged(&settings, cluster, height, &self.next_steps(&settings, user, &lost_voters));
             return Ok(MissingShops::find(&settings, &chain.ending).add_to(report));
         }
 
@@ -69,7 +79,7 @@ impl Restore {
         if matches!(content, StoreContent::UnusedRestore { .. }) {
             steps.push("If the backup has followed the previous restore, move its file away.".to_owned());
         }
-        steps.push(self.next_steps(&settings, user));
+        steps.push(self.next_steps(&settings, user, &lost_voters));
 
         let mut report = report(&settings.store, &chain, steps);
         if let Some(fields) = report.json.as_object_mut() {
@@ -78,24 +88,61 @@ impl Restore {
         Ok(MissingShops::find(&settings, &chain.ending).add_to(with_places(report, &settings)))
     }
 
-    fn next_steps(&self, settings: &OfficeSettings, user: Option<SystemUser>) -> String {
+    fn next_steps(
+        &self,
+        settings: &OfficeSettings,
+        user: Option<SystemUser>,
+        lost_voters: &BTreeSet<NodeId>,
+    ) -> String {
         let OfficeSettings { folder, store, flags, .. } = settings;
         let service = Service { node: flags.id, folder, store, user: self.user.as_deref().zip(user) };
         let start = service.start_commands().join("\n     ");
+        let node = flags.id;
+        let other_voters = return_of_voters(settings, lost_voters);
 
         format!(
             "
 Next steps:
-1. Make sure that the old head office is off, and repeat any revocation that this copy of the keys lacks.
-2. Start head office. Each shop then stops selling until step 3.
+1. Make sure that the old voters are off, and repeat any revocation that this copy of the keys lacks.
+2. Start {node}. Each shop then stops selling until step 3.
      {start}
 3. Readmit the shops, and check that nothing is missing:
      paxbank members replace --waiting --deadline 5m
      paxbank doctor
-4. Copy {} to your safe place again, because its settings have changed.",
+{other_voters}4. Copy {} to your safe place again, because its settings have changed.",
             settings.folder.display()
         )
     }
+}
+
+/// Returns the steps that give the other voters of the lost bank their votes back, or nothing if there are none.
+fn return_of_voters(settings: &OfficeSettings, lost_voters: &BTreeSet<NodeId>) -> String {
+    let others = || lost_voters.iter().filter(|voter| **voter != settings.flags.id);
+    if others().next().is_none() {
+        return String::new();
+    }
+
+    let servers = Servers::of(&settings.folder);
+    let invite = |voter: &NodeId| {
+        let invite = paxbank("invite").arg(settings.folder.display());
+        match servers.has_invited(*voter) {
+            true => invite.arg(voter).to_string(),
+            false => format!("{} --voter", invite.arg(format!("{voter}=HOST"))),
+        }
+    };
+    let invitations: Vec<_> = others().map(invite).collect();
+    let mut admissions: Vec<_> = others().map(|voter| paxbank("members replace").arg(voter).to_string()).collect();
+    admissions.push(lost_voters.iter().fold(paxbank("members voters"), ShellCommand::arg).to_string());
+
+    format!(
+        "   doctor also lists the other voters. Write their invitations again, because the bank has a new id:
+     {}
+   Start each of them with its new file, the access file and an empty store, and give them their votes back:
+     {}
+",
+        invitations.join("\n     "),
+        admissions.join("\n     ")
+    )
 }
 
 fn report_unchanged(settings: &OfficeSettings, cluster: Hash, height: Height, steps: &str) -> Report {
@@ -110,8 +157,14 @@ fn with_places(mut report: Report, settings: &OfficeSettings) -> Report {
     report
 }
 
-/// Fails unless the sources are from the ledger of these settings, and head office was its only voter.
-fn check_lost_bank(settings: &OfficeSettings, genesis: &Genesis, bank: &Bank) -> Result<(), CommandFailure> {
+/// Fails unless the sources are from the ledger of these settings. Asks if that ledger had other voters, because they may
+/// still be settling, and a restore would then split the history.
+fn check_lost_bank(
+    settings: &OfficeSettings,
+    genesis: &Genesis,
+    voters: &BTreeSet<NodeId>,
+    consent: Consent,
+) -> Result<(), CommandFailure> {
     let node = settings.flags.id;
     if settings.genesis_id().is_some_and(|id| id != genesis.id()) {
         return Err(CommandFailure::usage(format!(
@@ -120,15 +173,15 @@ fn check_lost_bank(settings: &OfficeSettings, genesis: &Genesis, bank: &Bank) ->
         )));
     }
 
-    let voters = bank.members().voters().cloned().unwrap_or_else(|| bank.nodes().collect());
-    if voters != BTreeSet::from([node]) {
-        return Err(CommandFailure::usage(format!(
-            "--into needs {node} to be the only voter, but the voters are {}. If most of them still have their stores, \
-             use paxbank members replace. Otherwise restore with --continue.",
-            nodes_text(&voters)
-        )));
+    if *voters == BTreeSet::from([node]) {
+        return Ok(());
     }
-    Ok(())
+    let cause = format!(
+        "This restore makes {node} the only voter, but the voters are {}. If most of them still have their stores, \
+         use paxbank members replace instead.",
+        nodes_text(voters)
+    );
+    consent.confirm(&cause, "Have most voters lost their stores, and are all of them stopped?")
 }
 
 /// Fails if the chain is shorter than that of an earlier restore, which ends at `restored`.

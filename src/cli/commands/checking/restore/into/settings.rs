@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use crate::cli::certs::{ACCESS, read_file, rewrite_file};
 use crate::cli::init::{cannot_use, files_in};
 use crate::cli::node::NodeFlags;
+use crate::cli::servers::first_node_file;
 use crate::cli::{CommandFailure, config};
 use crate::platform::users::{SystemUser, set_directory_mode as set_path_mode};
 use crate::store::StoreAddress;
@@ -24,10 +25,10 @@ pub(super) struct OfficeSettings {
 }
 
 impl OfficeSettings {
-    /// Reads `hq.toml`, and checks that the files which it names are in place.
+    /// Reads the settings from `init`, and checks that the files which it names are in place.
     pub(super) fn read(folder: &Path) -> Result<Self, CommandFailure> {
         let folder: PathBuf = std::path::absolute(folder).map_err(cannot_use(folder))?.components().collect();
-        let file = folder.join("hq.toml");
+        let file = first_node_file(&folder);
         let shown = file.display();
         let Some(saved) = read_file(&file).map_err(CommandFailure::usage)? else {
             return Err(CommandFailure::usage(format!(
