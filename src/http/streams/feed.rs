@@ -5,15 +5,18 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use actix_web::web::Bytes;
+use futures_util::FutureExt as _;
+use futures_util::future::{BoxFuture, Shared};
 use tokio::sync::Mutex;
 use tokio::time::Instant;
 
 use super::events::event;
-use crate::client::{FromNode, Gaps};
+use crate::client::{FromNode, Gaps, locked};
 use crate::http::Watched;
 use crate::http::callers::clients::HttpCaller;
 use crate::http::reading::chain::limit_entries;
 use crate::http::requests::answer::Problem;
+use crate::node::monitor::Monitor;
 use crate::output::json::BlockJson;
 use crate::types::Height;
 use crate::wire::client::Status;
@@ -32,16 +35,32 @@ pub(in crate::http) type Numbered = (u64, Bytes);
 
 pub(in crate::http) struct BlockFeed {
     monitor: Watched,
-    end: Mutex<Option<ChainEnd>>,
+    end: SharedRead<Result<ChainEnd, String>>,
     recent: Mutex<RecentBlocks>,
 }
 
 /// The end of the node's chain, at some moment.
 #[derive(Clone)]
 struct ChainEnd {
-    read_at: Instant,
     height: u64,
     gaps: Option<FromNode<Gaps>>,
+}
+
+/// The last read of a value, and its beginning. Any caller can complete the read, so none waits for another one, whose
+/// thread may be busy.
+struct SharedRead<T>(std::sync::Mutex<Option<(Instant, Shared<BoxFuture<'static, T>>)>>);
+
+impl<T: Clone> SharedRead<T> {
+    fn new() -> Self {
+        Self(std::sync::Mutex::new(None))
+    }
+
+    /// Returns the last read if it began within [`POLL_INTERVAL`], and otherwise a new one from `read`.
+    fn recent_or(&self, read: impl FnOnce() -> BoxFuture<'static, T>) -> Shared<BoxFuture<'static, T>> {
+        let mut last = locked(&self.0);
+        last.take_if(|(began, _)| began.elapsed() >= POLL_INTERVAL);
+        last.get_or_insert_with(|| (Instant::now(), read().shared())).1.clone()
+    }
 }
 
 /// Cached blocks, in height order without gaps.
@@ -78,7 +97,7 @@ impl RecentBlocks {
 
 impl BlockFeed {
     pub(in crate::http) fn new(monitor: Watched) -> Self {
-        Self { monitor, end: Mutex::default(), recent: Mutex::default() }
+        Self { monitor, end: SharedRead::new(), recent: Mutex::default() }
     }
 
     /// Returns the height of the node's chain. It may be outdated by [`POLL_INTERVAL`].
@@ -97,13 +116,7 @@ impl BlockFeed {
     }
 
     async fn end(&self) -> Result<ChainEnd, Problem> {
-        let mut end = self.end.lock().await;
-        if let Some(end) = end.as_ref().filter(|end| end.read_at.elapsed() < POLL_INTERVAL) {
-            return Ok(end.clone());
-        }
-        let status = (self.monitor)().status().await.map_err(|error| Problem::busy(error.to_string()))?;
-        let gaps = Gaps::of_chain(&status).map(|told| FromNode { node: status.node, told });
-        Ok(end.insert(ChainEnd { read_at: Instant::now(), height: status.height.0, gaps }).clone())
+        self.end.recent_or(|| read_end((self.monitor)()).boxed()).await.map_err(Problem::busy)
     }
 
     /// Returns the next blocks after `last`, or none if the chain ends there.
@@ -128,6 +141,12 @@ impl BlockFeed {
     }
 }
 
+async fn read_end(monitor: Monitor) -> Result<ChainEnd, String> {
+    let status = monitor.status().await.map_err(|error| error.to_string())?;
+    let gaps = Gaps::of_chain(&status).map(|told| FromNode { node: status.node, told });
+    Ok(ChainEnd { height: status.height.0, gaps })
+}
+
 async fn read(caller: &HttpCaller, last: u64) -> Result<Vec<Numbered>, Problem> {
     let mut pages = caller.client().await?.chain(None, Height(last + 1), None, READ_TIMEOUT);
     let blocks = limit_entries(pages.next().await?.unwrap_or_default());
@@ -140,6 +159,20 @@ async fn read(caller: &HttpCaller, last: u64) -> Result<Vec<Numbered>, Problem> 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_caller_that_stalls_during_a_shared_read_delays_no_other() {
+        let shared = SharedRead::new();
+        let (answer, answered) = tokio::sync::oneshot::channel();
+        let mut stalled = shared.recent_or(|| answered.map(Result::unwrap).boxed());
+        assert_eq!((&mut stalled).now_or_never(), None);
+
+        answer.send(1).unwrap();
+        let read_again = || shared.recent_or(|| async { 2 }.boxed()).now_or_never();
+        assert_eq!(read_again(), Some(1));
+        tokio::time::advance(POLL_INTERVAL).await;
+        assert_eq!(read_again(), Some(2));
+    }
 
     #[test]
     fn blocks_are_kept_without_a_gap_and_within_their_bytes() {
