@@ -7,6 +7,10 @@
 //! A client never serves two tokens, but it moves between these two uses while no request has it. So hundreds of tokens
 //! that take turns need one client each, and no request pays for new TLS handshakes.
 //!
+//! A client's sockets are served by the thread that connected it, so each thread has its own clients, and does not wait
+//! for a busy one. Only if many clients are kept already does a thread use those of another, because the node's limit of
+//! connections and the limit of open files apply to the whole process.
+//!
 //! An *order call* moves money or changes an account. A *sale* is a single payment or a new hold, but no refund or
 //! charge, whose id is new or recent.
 
@@ -14,6 +18,7 @@ use std::collections::VecDeque;
 use std::ops::{Deref, DerefMut};
 use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, Mutex};
+use std::thread::{self, ThreadId};
 use std::time::Duration;
 
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
@@ -66,14 +71,16 @@ pub(in crate::http) struct ClientPool {
 struct PooledClient {
     last_use: Instant,
     login: Login,
+    /// The thread that has connected the client.
+    thread: ThreadId,
     client: Client,
     /// Each order that shares the client has a clone.
     shares: Arc<()>,
 }
 
 impl PooledClient {
-    fn new(login: Login, client: Client) -> Self {
-        Self { last_use: Instant::now(), login, client, shares: Arc::default() }
+    fn new(login: Login, thread: ThreadId, client: Client) -> Self {
+        Self { last_use: Instant::now(), login, thread, client, shares: Arc::default() }
     }
 
     /// Returns true if no order uses the client, and its node is not busy with an abandoned call.
@@ -82,11 +89,30 @@ impl PooledClient {
     }
 }
 
+/// The clients that a request can use.
+#[derive(Clone, Copy)]
+struct WantedClient<'a> {
+    login: &'a Login,
+    thread: ThreadId,
+    accepts_other_threads: bool,
+}
+
+impl WantedClient<'_> {
+    /// Returns the position of the last suitable client. Prefers those of the request's own thread.
+    fn position_in<'a>(self, clients: impl IntoIterator<Item = &'a PooledClient>) -> Option<usize> {
+        let is_own = |pooled: &PooledClient| pooled.thread == self.thread;
+        let suits =
+            |pooled: &PooledClient| (self.accepts_other_threads || is_own(pooled)) && pooled.login == *self.login;
+        let suitable = clients.into_iter().enumerate().filter(|(_, pooled)| suits(pooled));
+        suitable.max_by_key(|(_, pooled)| is_own(pooled)).map(|(position, _)| position)
+    }
+}
+
 /// The clients that no request has for itself.
 struct KeptClients {
     /// The last one was returned last.
     idle: VecDeque<PooledClient>,
-    /// At most one for each login.
+    /// At most one for each login and thread.
     shared: Vec<PooledClient>,
     tokens_max: usize,
 }
@@ -105,14 +131,15 @@ impl KeptClients {
         }
     }
 
-    fn find_shared(&self, login: &Login) -> Option<usize> {
-        self.shared.iter().position(|pooled| pooled.login == *login)
+    /// Returns the clients that a request on this thread can use, if a new one would be kept beside `kept_len` others.
+    fn wanted<'a>(&self, login: &'a Login, kept_len: usize) -> WantedClient<'a> {
+        WantedClient { login, thread: thread::current().id(), accepts_other_threads: kept_len >= self.tokens_max / 4 }
     }
 
     /// Takes the most recently used idle client of a login. Drops those that have an abandoned call.
-    fn take_idle(&mut self, login: &Login) -> Option<PooledClient> {
+    fn take_idle(&mut self, wanted: WantedClient<'_>) -> Option<PooledClient> {
         loop {
-            let position = self.idle.iter().rposition(|pooled| pooled.login == *login)?;
+            let position = wanted.position_in(&self.idle)?;
             if let Some(pooled) = self.idle.remove(position).filter(PooledClient::is_unused) {
                 return Some(pooled);
             }
@@ -120,8 +147,8 @@ impl KeptClients {
     }
 
     /// Takes the shared client of a login, unless it is in use, or the sales would not get it back.
-    fn take_unused_shared(&mut self, login: &Login) -> Option<PooledClient> {
-        let position = self.find_shared(login)?;
+    fn take_unused_shared(&mut self, wanted: WantedClient<'_>) -> Option<PooledClient> {
+        let position = wanted.position_in(&self.shared)?;
         let is_free = self.shared.len() <= self.tokens_max && self.shared[position].is_unused();
         is_free.then(|| self.shared.swap_remove(position))
     }
@@ -134,7 +161,7 @@ impl KeptClients {
         if self.idle.len() > OWN_CLIENTS_MAX
             && let Some(oldest) = self.idle.pop_front().filter(PooledClient::is_unused)
             && self.shared.len() < self.tokens_max
-            && self.find_shared(&oldest.login).is_none()
+            && self.shared.iter().all(|pooled| pooled.login != oldest.login)
         {
             self.shared.push(oldest);
         }
@@ -187,12 +214,13 @@ impl ClientPool {
     pub(super) fn lend(self: &Arc<Self>, login: Login, permit: OwnedSemaphorePermit) -> Result<Borrowed, Problem> {
         let mut kept = locked(&self.kept);
         kept.drop_expired(Instant::now());
-        let client = match kept.take_idle(&login).or_else(|| kept.take_unused_shared(&login)) {
-            Some(pooled) => pooled.client,
-            None => self.connect(&login)?,
+        let wanted = kept.wanted(&login, kept.idle.len() + kept.shared.len());
+        let (thread, client) = match kept.take_idle(wanted).or_else(|| kept.take_unused_shared(wanted)) {
+            Some(pooled) => (pooled.thread, pooled.client),
+            None => (wanted.thread, self.connect(&login)?),
         };
 
-        let loan = Loan::Own { pool: self.clone(), login, _permit: permit };
+        let loan = Loan::Own { pool: self.clone(), login, thread, _permit: permit };
         Ok(Borrowed { client: client.parsing_apart(), loan })
     }
 
@@ -208,11 +236,15 @@ impl ClientPool {
         let mut kept = locked(&self.kept);
         let now = Instant::now();
         kept.drop_expired(now);
-        let position = match kept.find_shared(&login) {
+        let wanted = kept.wanted(&login, kept.shared.len());
+        let position = match wanted.position_in(&kept.shared) {
             Some(position) => position,
             None => {
-                let client = kept.take_idle(&login).map_or_else(|| self.connect(&login), |idle| Ok(idle.client))?;
-                kept.shared.push(PooledClient::new(login, client));
+                let pooled = match kept.take_idle(wanted) {
+                    Some(idle) => idle,
+                    None => PooledClient::new(login.clone(), wanted.thread, self.connect(&login)?),
+                };
+                kept.shared.push(pooled);
                 kept.shared.len() - 1
             }
         };
@@ -242,7 +274,7 @@ pub(in crate::http) struct Borrowed {
 }
 
 enum Loan {
-    Own { pool: Arc<ClientPool>, login: Login, _permit: OwnedSemaphorePermit },
+    Own { pool: Arc<ClientPool>, login: Login, thread: ThreadId, _permit: OwnedSemaphorePermit },
     Shared { _share: Arc<()> },
 }
 
@@ -262,10 +294,10 @@ impl DerefMut for Borrowed {
 
 impl Drop for Borrowed {
     fn drop(&mut self) {
-        if let Loan::Own { pool, login, .. } = &self.loan
+        if let Loan::Own { pool, login, thread, .. } = &self.loan
             && !self.client.is_behind()
         {
-            locked(&pool.kept).put_back(PooledClient::new(login.clone(), self.client.detached()));
+            locked(&pool.kept).put_back(PooledClient::new(login.clone(), *thread, self.client.detached()));
         }
     }
 }
