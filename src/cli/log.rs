@@ -34,7 +34,7 @@ pub(super) fn to_stderr(json: bool, level: Level) -> Result<(), CommandFailure> 
     // The client that sends a malformed request gets an answer. The log is for the operator.
     let filter = match text.contains("actix") {
         true => filter,
-        false => filter.with_target(HTTP, LevelFilter::OFF).with_target("actix_server", Level::WARN),
+        false => filter.with_target(HTTP, LevelFilter::OFF),
     };
     // The audit log cannot be switched off.
     let filter = filter.with_target(AUDIT, Level::INFO);

@@ -6,7 +6,7 @@
 //! - [`routes`] lists the handlers, one file for each kind of request; `console` serves the web console
 //!
 //! The server is a client of the bank, like `paxbank`. It passes each call on to the node that decides, with the token of
-//! the caller. Orders for its own node take a shortcut. It runs on a thread of its own, beside that of the node.
+//! the caller. Orders for its own node take a shortcut. It runs on threads of its own, beside that of the node.
 
 mod attempts;
 mod callers;
@@ -28,7 +28,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use actix_web::body::MessageBody;
-use actix_web::dev::{ServerHandle, ServiceFactory, ServiceRequest, ServiceResponse};
+use actix_web::dev::{ServiceFactory, ServiceRequest, ServiceResponse};
 use actix_web::middleware::from_fn;
 use actix_web::{App, web};
 use utoipa::openapi::OpenApi;
@@ -42,6 +42,9 @@ use self::operating::{metrics, nodes, probes, watch};
 use self::orders::{batches, cancel, hold_ends, holds, payments, refunds, schedules, states};
 use self::reading::{accounts, chain, cut_off, debts, journal, lists, report, statement_csv, tables, totals, turnover};
 use self::requests::{answer, body, guard, waiting};
+use self::server::Server;
+pub(crate) use self::server::default_threads;
+use self::server::roll_call::{RollCalls, Roster};
 use self::streams::events;
 use crate::actors::shared::steady::SteadyClock;
 use crate::client::OwnNode;
@@ -59,8 +62,8 @@ const HEAD_WITHIN: Duration = Duration::from_secs(10);
 /// Time after which a connection is closed if it is idle, or if its client reads nothing of a response.
 const QUIET_MAX: Duration = Duration::from_secs(75);
 
-/// Time limit for running requests when the node stops, in seconds.
-const SHUTDOWN_TIMEOUT_S: u64 = 2;
+/// Time limit for running requests when the node stops.
+const SHUTDOWN_WITHIN: Duration = Duration::from_secs(2);
 
 /// Returns the monitor of the node whose status counts now. In a demo, that node may be restarted.
 pub(crate) type Watched = Arc<dyn Fn() -> Monitor + Send + Sync>;
@@ -82,24 +85,24 @@ pub(crate) struct Front {
 
 /// A running HTTP server.
 pub(crate) struct Http {
-    handle: ServerHandle,
+    server: Server,
     address: SocketAddr,
 }
 
 impl Http {
-    /// Starts a server on these sockets, which have the same port.
-    pub(crate) fn start(listeners: Vec<std::net::TcpListener>, front: Front) -> io::Result<Self> {
+    /// Starts a server on these sockets, which have the same port. `threads` threads serve its connections.
+    pub(crate) fn start(listeners: Vec<std::net::TcpListener>, threads: usize, front: Front) -> io::Result<Self> {
         let address = listeners.first().ok_or(io::ErrorKind::AddrNotAvailable)?.local_addr()?;
         let tls = front.access.as_ref().map(Access::for_browsers).transpose()?;
 
         let watched = front.monitor.clone();
         let own_node: OwnNode = Arc::new(move |node, shortcut| Box::pin(watched().take_shortcut(node, shortcut)));
-        let application = Application::new(front, own_node, SteadyClock::of_this_machine(), Entropy::from_os());
+        let (roster, roll_calls) = Roster::open();
+        let application =
+            Application::new(front, own_node, roll_calls, SteadyClock::of_this_machine(), Entropy::from_os());
 
-        let server = server::serve(listeners, tls, move || application.clone().into_app())?;
-        let handle = server.handle();
-        actix_rt::spawn(server);
-        Ok(Self { handle, address })
+        let server = Server::start(listeners, tls, threads, roster, move || application.into_app())?;
+        Ok(Self { server, address })
     }
 
     /// Returns the address of the first socket.
@@ -109,7 +112,7 @@ impl Http {
 
     /// Stops the server. If `is_graceful` is set, running requests have some time to finish.
     pub(crate) async fn stop(self, is_graceful: bool) {
-        self.handle.stop(is_graceful).await;
+        self.server.stop(is_graceful).await;
     }
 }
 
@@ -125,7 +128,7 @@ struct Application {
 }
 
 impl Application {
-    fn new(front: Front, own_node: OwnNode, clock: SteadyClock, entropy: Entropy) -> Self {
+    fn new(front: Front, own_node: OwnNode, roll_calls: RollCalls, clock: SteadyClock, entropy: Entropy) -> Self {
         let Front { clients_at, access, monitor, disks, demo } = front;
         let site = monitor().node();
 
@@ -134,7 +137,7 @@ impl Application {
 
         let server_state = web::Data::new(ServerState {
             site,
-            clients: Clients::new(pool, access.clone(), monitor.clone()),
+            clients: Clients::new(pool, access.clone(), monitor.clone(), roll_calls),
             streams: events::Streams::new(monitor.clone()),
             metrics: metrics::Metrics::new(monitor, disks, access.clone()),
             catching_up: probes::CatchingUp::default(),
@@ -146,7 +149,7 @@ impl Application {
         Self { site, server_state, guard, api, demo, clock }
     }
 
-    /// Registers the routes. Call this on the thread that serves them, whose pauses it begins to watch.
+    /// Registers the routes. Call this on each thread that serves them, whose pauses it begins to watch.
     fn into_app(
         self,
     ) -> App<
@@ -190,7 +193,7 @@ fn connections(files: Option<u64>) -> usize {
     eighth.map_or(CONNECTIONS_MAX, |eighth| eighth.clamp(1, CONNECTIONS_MAX))
 }
 
-/// State that all handlers share.
+/// State that the handlers of all threads share.
 struct ServerState {
     site: NodeId,
     clients: Arc<Clients>,

@@ -1,42 +1,125 @@
-//! Accepts the connections of the HTTP server, with or without TLS.
+//! The threads of the HTTP server. One accepts connections, and deals them in turn to the others, which serve them.
 //!
-//! This takes the place of actix-web's `HttpServer`, which drops a TLS connection whose client has closed its sending
-//! side without `close_notify`. Such a client's payment would be made, and not answered.
+//! This takes the place of actix-web's `HttpServer`, for two reasons. That server drops a TLS connection whose client has
+//! closed its sending side without `close_notify`, so the client's payment would be made, and not answered. It also hides
+//! the connections that wait for a busy thread, which a [roll call](roll_call) must see.
+
+mod connection;
+pub(super) mod roll_call;
 
 use std::io::{self, ErrorKind};
-use std::net::{SocketAddr, TcpListener};
-use std::pin::Pin;
-use std::task::{Context, Poll};
+use std::num::NonZeroUsize;
+use std::pin::pin;
+use std::rc::Rc;
+use std::sync::Arc;
 use std::time::Duration;
 
 use actix_http::HttpService;
-use actix_rt::net::ActixStream;
-use actix_service::boxed::{self, BoxServiceFactory};
-use actix_service::{IntoServiceFactory as _, ServiceFactory, ServiceFactoryExt as _, fn_service, map_config};
-use actix_tls::accept::rustls_0_23::{Acceptor, TlsStream};
+use actix_service::{IntoServiceFactory as _, ServiceFactory, ServiceFactoryExt as _, map_config};
+use actix_tls::accept::rustls_0_23::Acceptor as TlsAcceptor;
 use actix_web::App;
 use actix_web::body::MessageBody;
-use actix_web::dev::{AppConfig, Server, ServiceRequest, ServiceResponse};
+use actix_web::dev::{AppConfig, ServiceRequest, ServiceResponse};
+use futures_util::future::select_all;
 use rustls::ServerConfig;
-use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
-use tokio::net::TcpStream;
-use tokio::time::{Sleep, sleep};
+use socket2::SockRef;
+use tokio::net::{TcpListener, TcpStream};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot, watch};
+use tokio::time::timeout;
+use tracing::debug;
 
-use super::requests::half_closed::SocketWatch;
+use self::connection::{HttpConnection, NewConnection};
+use self::roll_call::{CalledSocket, Roster};
 use super::requests::unread_body::KeptBody;
-use super::{HEAD_WITHIN, QUIET_MAX, SHUTDOWN_TIMEOUT_S, connections};
+use super::{HEAD_WITHIN, QUIET_MAX, SHUTDOWN_WITHIN, connections};
+use crate::actors::shared::accept::{LogLimiter, accept};
 use crate::platform::process::files_max;
 
 /// Time limit for a client to take the last bytes of a connection that the server closes.
 const CLOSED_WITHIN: Duration = Duration::from_secs(1);
 
-/// Returns a server for the application that `app` creates. It speaks HTTPS if it has `tls`.
-pub(super) fn serve<Routes, Body>(
-    listeners: Vec<TcpListener>,
-    mut tls: Option<ServerConfig>,
-    app: impl Fn() -> App<Routes> + Clone + Send + 'static,
-) -> io::Result<Server>
-where
+/// Returns the number of serving threads for this machine.
+pub(crate) fn default_threads() -> usize {
+    threads_for(std::thread::available_parallelism().map_or(1, NonZeroUsize::get))
+}
+
+/// Leaves two cores to the node and its store. With more than four threads, the node's thread is the limit.
+fn threads_for(cores: usize) -> usize {
+    cores.saturating_sub(2).clamp(1, 4)
+}
+
+/// A running server. Dropping it closes all connections.
+pub(super) struct Server {
+    stop: oneshot::Sender<bool>,
+    /// Closed after the listeners.
+    stopped: oneshot::Receiver<()>,
+}
+
+impl Server {
+    /// Starts `threads` threads, which each serve an application that `app` creates. They speak HTTPS if there is `tls`.
+    pub(super) fn start<Routes, Body>(
+        listeners: Vec<std::net::TcpListener>,
+        mut tls: Option<ServerConfig>,
+        threads: usize,
+        roster: Roster,
+        app: impl FnOnce() -> App<Routes> + Clone + Send + 'static,
+    ) -> io::Result<Self>
+    where
+        Routes: ServiceFactory<
+                ServiceRequest,
+                Config = (),
+                Response = ServiceResponse<Body>,
+                Error = actix_web::Error,
+                InitError = (),
+            > + 'static,
+        Body: MessageBody + 'static,
+    {
+        if let Some(tls) = &mut tls {
+            tls.alpn_protocols = vec![b"http/1.1".to_vec()];
+        }
+
+        let stopping = watch::Sender::new(false);
+        let mut queues = Vec::new();
+        for number in 0..threads {
+            let (queue, dealt) = mpsc::unbounded_channel();
+            let app = app.clone();
+            let tls = tls.clone();
+            let stopping = stopping.subscribe();
+            spawn_thread(format!("http-{number}"), move || serve(app, tls, dealt, stopping))?;
+            queues.push(queue);
+        }
+
+        let (stop, stop_requested) = oneshot::channel();
+        let (is_running, stopped) = oneshot::channel();
+        spawn_thread("http-accept".to_owned(), move || async move {
+            Acceptor::new(listeners, queues, roster).run(stop_requested, stopping).await;
+            drop(is_running);
+        })?;
+        Ok(Self { stop, stopped })
+    }
+
+    /// Stops the server. If `is_graceful` is set, running requests have some time to finish.
+    pub(super) async fn stop(self, is_graceful: bool) {
+        let _ = self.stop.send(is_graceful);
+        let _ = self.stopped.await;
+    }
+}
+
+/// Runs `work` on a new thread with an event loop of its own.
+fn spawn_thread<F: Future<Output = ()> + 'static>(
+    name: String,
+    work: impl FnOnce() -> F + Send + 'static,
+) -> io::Result<()> {
+    std::thread::Builder::new().name(name).spawn(move || actix_rt::System::new().block_on(work())).map(drop)
+}
+
+/// Serves the connections that are dealt to this thread, until the [`Acceptor`] ends.
+async fn serve<Routes, Body>(
+    app: impl FnOnce() -> App<Routes>,
+    tls: Option<ServerConfig>,
+    mut dealt: mpsc::UnboundedReceiver<NewConnection>,
+    stopping: watch::Receiver<bool>,
+) where
     Routes: ServiceFactory<
             ServiceRequest,
             Config = (),
@@ -46,127 +129,140 @@ where
         > + 'static,
     Body: MessageBody + 'static,
 {
-    if let Some(tls) = &mut tls {
-        tls.alpn_protocols = vec![b"http/1.1".to_vec()];
-    }
+    let routes = app().into_factory().map_err(|error| error.error_response());
+    let http = HttpService::build()
+        .client_request_timeout(HEAD_WITHIN)
+        .client_disconnect_timeout(CLOSED_WITHIN)
+        .keep_alive(QUIET_MAX)
+        .h1_allow_half_closed(true)
+        .graceful_shutdown_signal(move || {
+            let mut stopping = stopping.clone();
+            async move { drop(stopping.wait_for(|is_stopping| *is_stopping).await) }
+        })
+        .on_connect_ext(|connection: &HttpConnection, data| {
+            data.insert(connection.watch.clone());
+            data.insert(KeptBody::default());
+        })
+        .h1(map_config(routes, |()| AppConfig::default()));
+    let http = Rc::new(http.new_service(()).await.expect("creating the routes cannot fail"));
 
-    // A single thread is enough, because it only reads and writes JSON.
-    let mut server = Server::build()
-        .workers(1)
-        .max_concurrent_connections(connections(files_max()))
-        .shutdown_timeout(SHUTDOWN_TIMEOUT_S)
-        .disable_signals();
-
-    for listener in listeners {
-        let app = app.clone();
-        let tls = tls.clone();
-        let stopping = server.graceful_shutdown_signal();
-        server = server.listen("http", listener, move || {
-            let stopping = stopping.clone();
-            let routes = app().into_factory().map_err(|error| error.error_response());
-            let http = HttpService::build()
-                .client_request_timeout(HEAD_WITHIN)
-                .client_disconnect_timeout(CLOSED_WITHIN)
-                .keep_alive(QUIET_MAX)
-                .h1_allow_half_closed(true)
-                .graceful_shutdown_signal(move || {
-                    let stopping = stopping.clone();
-                    async move { stopping.notified().await }
-                })
-                .on_connect_ext(|connection: &HttpConnection, data| {
-                    data.insert(connection.watch.clone());
-                    data.insert(KeptBody::default());
-                })
-                .h1(map_config(routes, |()| AppConfig::default()));
-            acceptor(tls.clone()).and_then(http.map_err(drop))
-        })?;
-    }
-    Ok(server.run())
-}
-
-/// A connection, and the address of its client.
-type Accepted = (HttpConnection, Option<SocketAddr>);
-
-fn acceptor(tls: Option<ServerConfig>) -> BoxServiceFactory<(), TcpStream, Accepted, (), ()> {
-    match tls {
+    let tls = match tls.map(TlsAcceptor::new) {
         Some(tls) => {
-            let secured = |stream: TlsStream<TcpStream>| HttpConnection::accept(stream, |stream| stream.get_ref().0);
-            boxed::factory(Acceptor::new(tls).map(secured).map_err(drop))
+            let service = ServiceFactory::<CalledSocket>::new_service(&tls, ()).await;
+            Some(Rc::new(service.expect("creating a TLS acceptor cannot fail")))
         }
-        None => boxed::factory(fn_service(async |stream| Ok(HttpConnection::accept(stream, |stream| stream)))),
+        None => None,
+    };
+
+    while let Some(connection) = dealt.recv().await {
+        let http = http.clone();
+        let tls = tls.clone();
+        actix_rt::spawn(async move { connection.serve(tls.as_deref(), &*http).await });
     }
 }
 
-/// A connection whose input ends in the same way with and without TLS. HTTP notices a truncated request by itself.
-struct HttpConnection {
-    stream: Box<dyn ActixStream>,
-    watch: SocketWatch,
-    /// Runs while output waits for the client to read. The HTTP library has no time limit for that.
-    write_timeout: Option<Pin<Box<Sleep>>>,
+/// Accepts connections, and holds the roll calls.
+struct Acceptor {
+    listeners: Vec<(TcpListener, LogLimiter)>,
+    /// The queue of each serving thread. The first one gets the next connection.
+    queues: Vec<mpsc::UnboundedSender<NewConnection>>,
+    roster: Roster,
+    /// One permit for each connection that the process may have.
+    slots: Arc<Semaphore>,
+    slots_len: usize,
 }
 
-impl HttpConnection {
-    fn accept<Stream: ActixStream + 'static>(stream: Stream, socket_of: fn(&Stream) -> &TcpStream) -> Accepted {
-        let socket = socket_of(&stream);
-        // Without this option, responses are only slower.
-        drop(socket.set_nodelay(true));
-        let client = socket.peer_addr().ok();
-        let watch = SocketWatch::new(socket);
-        (Self { stream: Box::new(stream), watch, write_timeout: None }, client)
+impl Acceptor {
+    fn new(
+        listeners: Vec<std::net::TcpListener>,
+        queues: Vec<mpsc::UnboundedSender<NewConnection>>,
+        roster: Roster,
+    ) -> Self {
+        let register = |listener| TcpListener::from_std(listener).expect("a new event loop has room for a socket");
+        let listeners = listeners.into_iter().map(|listener| (register(listener), LogLimiter::default())).collect();
+        let slots_len = connections(files_max());
+        Self { listeners, queues, roster, slots: Arc::new(Semaphore::new(slots_len)), slots_len }
     }
 
-    /// Passes on the result of an output operation. Fails if output has been blocked for [`QUIET_MAX`].
-    fn limit_wait<T>(&mut self, cx: &mut Context<'_>, result: Poll<io::Result<T>>) -> Poll<io::Result<T>> {
-        if result.is_ready() {
-            self.write_timeout = None;
-            return result;
+    /// Runs until the server has stopped. All serving threads end only then, because a request can depend on a task of
+    /// another thread.
+    async fn run(mut self, stop_requested: oneshot::Receiver<bool>, stopping: watch::Sender<bool>) {
+        let is_graceful = self.run_until(stop_requested).await.unwrap_or(false);
+        self.listeners.clear();
+
+        if is_graceful {
+            stopping.send_replace(true);
+            let all_closed = self.slots.clone().acquire_many_owned(self.slots_len.try_into().unwrap_or(u32::MAX));
+            drop(self.run_until(timeout(SHUTDOWN_WITHIN, all_closed)).await);
         }
-        let timeout = self.write_timeout.get_or_insert_with(|| Box::pin(sleep(QUIET_MAX)));
-        timeout.as_mut().poll(cx).map(|()| Err(ErrorKind::TimedOut.into()))
     }
-}
 
-impl AsyncRead for HttpConnection {
-    fn poll_read(mut self: Pin<&mut Self>, cx: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
-        match Pin::new(&mut self.stream).poll_read(cx, buffer) {
-            Poll::Ready(Err(error)) if error.kind() == ErrorKind::UnexpectedEof => Poll::Ready(Ok(())),
-            read => read,
+    async fn run_until<T>(&mut self, end: impl Future<Output = T>) -> T {
+        let mut end = pin!(end);
+        loop {
+            let is_listening = !self.listeners.is_empty();
+            tokio::select! {
+                biased;
+                output = &mut end => return output,
+                Some(call) = self.roster.next_call() => {
+                    self.accept_backlog();
+                    self.roster.hold(call);
+                }
+                (socket, slot) = next_connection(&mut self.listeners, &self.slots), if is_listening => {
+                    self.deal(socket.into_std(), slot);
+                }
+            }
+        }
+    }
+
+    /// Accepts the connections that are waiting now, whether or not the event loop has reported them.
+    fn accept_backlog(&mut self) {
+        for listener in 0..self.listeners.len() {
+            for _ in 0..self.slots.available_permits() {
+                let Ok(slot) = self.slots.clone().try_acquire_owned() else { break };
+                let accepted = SockRef::from(&self.listeners[listener].0).accept();
+                match accepted {
+                    Ok((socket, _)) => self.deal(socket.set_nonblocking(true).map(|()| socket.into()), slot),
+                    Err(error) if error.kind() == ErrorKind::ConnectionAborted => {}
+                    Err(_) => break,
+                }
+            }
+        }
+    }
+
+    /// Adds a connection to the roster, and passes it to the next thread.
+    fn deal(&mut self, socket: io::Result<std::net::TcpStream>, slot: OwnedSemaphorePermit) {
+        match socket.and_then(|socket| Ok((self.roster.add(&socket)?, socket))) {
+            Ok((attendance, socket)) => {
+                drop(self.queues[0].send(NewConnection { socket, attendance, slot }));
+                self.queues.rotate_left(1);
+            }
+            Err(error) => debug!(%error, "a new HTTP connection is closed"),
         }
     }
 }
 
-impl AsyncWrite for HttpConnection {
-    fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
-        let result = Pin::new(&mut self.stream).poll_write(cx, bytes);
-        self.limit_wait(cx, result)
-    }
+/// Waits for a free slot, and then for a connection.
+async fn next_connection(
+    listeners: &mut [(TcpListener, LogLimiter)],
+    slots: &Arc<Semaphore>,
+) -> (TcpStream, OwnedSemaphorePermit) {
+    let slot = slots.clone().acquire_owned().await.expect("the semaphore is never closed");
 
-    fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        let result = Pin::new(&mut self.stream).poll_flush(cx);
-        self.limit_wait(cx, result)
-    }
-
-    fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        let result = Pin::new(&mut self.stream).poll_shutdown(cx);
-        self.limit_wait(cx, result)
-    }
+    // The listeners take turns, so that a busy one does not get all slots.
+    listeners.rotate_left(1);
+    let accepts = listeners.iter_mut().map(|(listener, lines)| Box::pin(accept(listener, "client of HTTP", lines)));
+    let ((socket, _), ..) = select_all(accepts).await;
+    (socket, slot)
 }
 
 #[cfg(test)]
 mod tests {
-    use tokio::io::AsyncWriteExt as _;
-    use tokio::time::Instant;
-
     use super::*;
 
-    #[tokio::test(start_paused = true)]
-    async fn a_write_fails_when_the_client_has_read_nothing_for_too_long() {
-        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let _client = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
-        let (mut connection, _) = HttpConnection::accept(listener.accept().await.unwrap().0, |stream| stream);
-        let began = Instant::now();
-        let error = connection.write_all(&vec![0; 64 << 20]).await.unwrap_err();
-        assert_eq!(error.kind(), ErrorKind::TimedOut);
-        assert!(began.elapsed() >= QUIET_MAX);
+    #[test]
+    fn the_default_is_one_thread_up_to_three_cores_and_four_from_six() {
+        assert_eq!([1, 2, 3, 4, 5].map(threads_for), [1, 1, 1, 2, 3]);
+        assert!((6..=64).all(|cores| threads_for(cores) == 4));
     }
 }

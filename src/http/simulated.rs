@@ -16,7 +16,7 @@ use actix_web::test::{TestRequest, init_service};
 use serde_json::Value;
 use tokio::sync::{mpsc, oneshot};
 
-use super::{Application, Front};
+use super::{Application, Front, RollCalls};
 use crate::actors::board::Board;
 use crate::actors::shared::steady::SteadyClock;
 use crate::client::OwnNode;
@@ -118,8 +118,8 @@ impl SimulatedServer {
             Monitor::new(&node, Service { node: node.id(), genesis, ports, searches: Arc::default() }, &board);
         let monitor = Arc::new(move || monitor.clone());
         let front = Front { clients_at: self.nodes_at, access: None, monitor, disks: Vec::new(), demo: None };
-        let application =
-            Application::new(front, own_node(listener, self.shortcuts), SteadyClock::start(), self.entropy);
+        let own_node = own_node(listener, self.shortcuts);
+        let application = Application::new(front, own_node, RollCalls::default(), SteadyClock::start(), self.entropy);
         let routes = Rc::new(init_service(application.into_app()).await);
 
         let read = Rc::new(Cell::new(0));

@@ -56,6 +56,10 @@ pub(in crate::cli) struct NodeFlags {
     /// Address on which the node serves HTTP: the JSON API, the web console and metrics.
     #[arg(long, value_name = "HOST:PORT", env = "PAXBANK_NODE_HTTP_LISTEN", value_parser = address)]
     pub http_listen: Option<String>,
+    /// Number of threads that serve HTTP [default: two fewer than the cores, between 1 and 4].
+    #[arg(long, value_name = "COUNT", env = "PAXBANK_HTTP_THREADS", value_parser = clap::value_parser!(u8).range(1..=64),
+          hide_short_help = true)]
+    pub http_threads: Option<u8>,
     /// Another node of the bank, and its peer address. Repeat the flag for each node. All nodes must list the same
     /// members, and their number must be odd. The node skips its own name, so all nodes can share one list.
     #[arg(long = "peer", id = "peer", value_name = "NAME=HOST:PORT", env = "PAXBANK_NODE_PEERS", value_delimiter = ',',

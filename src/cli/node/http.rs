@@ -22,11 +22,14 @@ mod served {
 
     use super::{Access, BTreeMap, CommandFailure, NodeFlags, NodeId, PathBuf, Server, SocketAddr};
     use crate::cli::node::sockets::{listen, local_address};
-    use crate::http::{DemoFront, Front, Http};
+    use crate::http::{DemoFront, Front, Http, default_threads};
     use crate::node::demo::{Backend, Demo};
 
-    /// Sockets for HTTP.
-    pub(in crate::cli) struct Sockets(Vec<std::net::TcpListener>);
+    /// Sockets for HTTP, and the number of threads that will serve their connections.
+    pub(in crate::cli) struct Sockets {
+        listeners: Vec<std::net::TcpListener>,
+        threads: usize,
+    }
 
     /// Returns the error for an address that other machines reach, in a bank without access control.
     fn exposed(at: &str) -> CommandFailure {
@@ -60,7 +63,10 @@ mod served {
                 }
                 sockets.push(listener.into_std().map_err(|error| CommandFailure::usage(error.to_string()))?);
             }
-            Ok(Some(Sockets(sockets)))
+            Ok(Some(Sockets {
+                listeners: sockets,
+                threads: self.http_threads.map_or_else(default_threads, usize::from),
+            }))
         }
     }
 
@@ -77,7 +83,7 @@ mod served {
                 ports.insert(backend.site, local_address(&listener)?.port());
                 sockets.push(listener.into_std().map_err(|error| CommandFailure::usage(error.to_string()))?);
             }
-            sites.push((backend, Sockets(sockets)));
+            sites.push((backend, Sockets { listeners: sockets, threads: 1 }));
         }
 
         let mut servers = BTreeMap::new();
@@ -111,7 +117,7 @@ mod served {
         /// Starts the HTTP server.
         fn start_server(self, front: Front) -> Result<Served, CommandFailure> {
             let failed = |error| CommandFailure::usage(format!("HTTP is not served: {error}"));
-            Http::start(self.0, front).map(Served).map_err(failed)
+            Http::start(self.listeners, self.threads, front).map(Served).map_err(failed)
         }
     }
 

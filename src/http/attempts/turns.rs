@@ -5,6 +5,9 @@
 //! prevent that, because it knows nothing of an attempt that it has answered with `Busy`.
 //!
 //! A request also passes its refusals on to the requests that wait behind it, so that those cannot pay either.
+//!
+//! An earlier request may not have been read yet, for example because its thread is busy. A roll call brings it into the
+//! queue before a refusal is sent, and before a refund or a release looks for the order that it undoes.
 
 use std::collections::BTreeSet;
 use std::hash::{BuildHasher as _, Hash as _, Hasher as _};
@@ -23,6 +26,7 @@ use crate::client::keys::reference_for;
 use crate::client::locked;
 use crate::http::orders::new_payment::NewPayment;
 use crate::http::requests::answer::Problem;
+use crate::http::server::roll_call::RollCalls;
 use crate::ledger::details::canonical;
 use crate::types::{ClientName, TransferId};
 use crate::wire::client::FailureCode;
@@ -34,12 +38,16 @@ const IDLE_CLAIMS_MAX: usize = 4_096;
 /// Time for which the response with a refusal waits for the other attempts of its order to end.
 const OTHERS_END_WITHIN: Duration = Duration::from_millis(500);
 
+/// Time that a roll call gets even if its request has none left, because a refusal may come after the deadline.
+const ROLL_CALL_MIN: Duration = Duration::from_secs(1);
+
 /// The requests in progress, by the orders that they attempt.
 #[derive(Default)]
 pub(in crate::http) struct Turns {
     hasher: RandomState,
     queue: Mutex<TurnQueue>,
     refused_ids: Arc<Mutex<RefusedIds>>,
+    roll_calls: RollCalls,
 }
 
 #[derive(Default)]
@@ -53,6 +61,8 @@ struct TurnQueue {
 struct RunningRequest {
     /// A hash of the caller's ids, if the ledger decides all requests with these ids as one.
     ids: Option<u64>,
+    /// The arrivals of the requests that this one is queued behind.
+    behind: BTreeSet<u64>,
     /// Created by the first request that waits for this one, and closed at its end.
     end: Option<Arc<Semaphore>>,
     /// The refusals that other requests have got since this one was read.
@@ -91,6 +101,8 @@ pub(in crate::http) struct Turn {
     client: Option<ClientName>,
     arrival: u64,
     orders: Vec<u64>,
+    /// The names of the orders that this request undoes.
+    undone: BTreeSet<u64>,
     earlier: Vec<Arc<Semaphore>>,
     deadline: Instant,
     /// The end of the wait for the earlier attempts.
@@ -99,6 +111,10 @@ pub(in crate::http) struct Turn {
 }
 
 impl Turns {
+    pub(in crate::http) fn new(roll_calls: RollCalls) -> Self {
+        Self { roll_calls, ..Self::default() }
+    }
+
     /// Queues all payments of a request in one step, so that no two requests wait for each other.
     pub(in crate::http) fn enter(self: &Arc<Self>, request: &OrderNames<'_>, deadline: Instant) -> Turn {
         let names = NameHasher { state: &self.hasher, client: self.hasher.hash_one(request.client) };
@@ -109,10 +125,10 @@ impl Turns {
         queue.last_arrival += 1;
         let arrival = queue.last_arrival;
 
-        let mut earlier = BTreeSet::new();
+        let mut behind = BTreeSet::new();
         if !prerequisites.is_empty() {
             let claims = queue.by_order.iter().filter(|claim| prerequisites.contains(&claim.name));
-            earlier.extend(claims.map(|claim| claim.arrival));
+            behind.extend(claims.map(|claim| claim.arrival));
         }
 
         let mut orders = Vec::with_capacity(request.payments.len());
@@ -120,7 +136,7 @@ impl Turns {
             let mut is_claimed = false;
             for claim in queue.by_order.iter_hash(order).filter(|claim| claim.order == order) {
                 is_claimed |= claim.arrival == arrival;
-                earlier.insert(claim.arrival);
+                behind.insert(claim.arrival);
             }
             if !is_claimed {
                 queue.by_order.insert_unique(order, OrderClaim { name, order, arrival }, |claim| claim.order);
@@ -130,16 +146,21 @@ impl Turns {
 
         // This request is added last, so that it does not wait for itself.
         let unsent_refusals = |other| queue.by_arrival.get(other)?.unsent_refusals.clone();
-        let refusals_of_others = earlier.iter().filter_map(unsent_refusals).collect();
-        let earlier = earlier.into_iter().filter_map(|other| queue.end_to_await(other, ids)).collect();
-        queue.by_arrival.insert(arrival, RunningRequest { ids, end: None, refusals_of_others, unsent_refusals: None });
+        let refusals_of_others = behind.iter().filter_map(unsent_refusals).collect();
+        let earlier = behind.iter().filter_map(|other| queue.end_to_await(*other, ids)).collect();
+        let running = RunningRequest { ids, behind, end: None, refusals_of_others, unsent_refusals: None };
+        queue.by_arrival.insert(arrival, running);
 
+        // A charge needs no roll call: if it overtakes its hold, it is refused, and no money moves.
+        let is_undo = request.payments.iter().any(|payment| payment.is_undo());
+        let undone = if is_undo { prerequisites } else { BTreeSet::new() };
         let client = request.client;
         Turn {
             turns: self.clone(),
             client,
             arrival,
             orders,
+            undone,
             earlier,
             deadline,
             waits_until: deadline,
@@ -173,6 +194,33 @@ impl TurnQueue {
         Some(earlier.end())
     }
 
+    /// Queues a request behind the later requests that have one of these names, and returns their ends.
+    fn queue_behind_later(&mut self, arrival: u64, names: &BTreeSet<u64>) -> Vec<Arc<Semaphore>> {
+        let claims = self.by_order.iter().filter(|claim| claim.arrival > arrival && names.contains(&claim.name));
+        let mut later: BTreeSet<_> = claims.map(|claim| claim.arrival).collect();
+
+        // A later request may wait for this one, such as the retry of a batch that has both a sale and its refund.
+        later.retain(|other| !self.is_behind(*other, arrival));
+        if let Some(request) = self.by_arrival.get_mut(&arrival) {
+            request.behind.extend(&later);
+        }
+        later.into_iter().filter_map(|other| self.end_to_await(other, None)).collect()
+    }
+
+    /// Returns true if a request waits for `other`, directly or through further requests.
+    fn is_behind(&self, arrival: u64, other: u64) -> bool {
+        let mut reached = BTreeSet::new();
+        let mut unvisited = vec![arrival];
+        while let Some(next) = unvisited.pop() {
+            if reached.insert(next)
+                && let Some(request) = self.by_arrival.get(&next)
+            {
+                unvisited.extend(&request.behind);
+            }
+        }
+        reached.contains(&other)
+    }
+
     /// Gives the refusals of a request to all others that have a claim on one of its `orders`, and returns their ends.
     fn pass_on(&mut self, arrival: u64, orders: &[u64], refused: &RefusedOrders) -> Vec<Arc<Semaphore>> {
         let claims_on = |order: u64| self.by_order.iter_hash(order).filter(move |claim| claim.order == order);
@@ -197,12 +245,18 @@ impl Turn {
     /// order through the [`Refusals`].
     ///
     /// # Errors
-    /// Those of `work`, which mean that it has sent nothing, or `timed_out` if the deadline comes before the turn.
+    /// Those of `work`, which mean that it has sent nothing, or `timed_out` if the deadline comes before the turn or
+    /// the end of a roll call.
     pub(in crate::http) async fn run<C, T>(
         mut self,
         client: C,
         work: impl AsyncFnOnce(C, &mut Refusals) -> Result<Recorded<T>, Problem>,
     ) -> Result<T, Problem> {
+        if !self.undone.is_empty() {
+            self.hold_roll_call().await?;
+            self.queue_behind_undone();
+        }
+
         let mut refusals = Refusals::new(self.client, self.turns.refused_ids.clone());
         if !self.earlier.is_empty() {
             refusals.of_others = self.wait_for_earlier().await?;
@@ -214,9 +268,28 @@ impl Turn {
         self.may_be_approved = result.as_ref().is_ok_and(Recorded::may_be_approved);
 
         if result.is_ok() && !refusals.own.is_empty() {
+            // The request still has its turn, so the attempts that the roll call finds queue behind it.
+            self.hold_roll_call().await?;
             self.end_other_attempts(refusals.own.into()).await;
         }
         result.map(Recorded::into_inner)
+    }
+
+    /// Waits until every request that has arrived by now is in the queue.
+    async fn hold_roll_call(&self) -> Result<(), Problem> {
+        let _timer = DelayTimer::start(Delay::Turn);
+        if self.turns.roll_calls.hold(self.waits_until.max(Instant::now() + ROLL_CALL_MIN)).await {
+            return Ok(());
+        }
+        let why =
+            "The result is unknown, because the node has not read all earlier requests yet. Send the request again.";
+        Err(Problem::new(StatusCode::GATEWAY_TIMEOUT, FailureCode::TimedOut, why))
+    }
+
+    /// Makes this request wait for the orders that it undoes, also if they were read after it.
+    fn queue_behind_undone(&mut self) {
+        let later = locked(&self.turns.queue).queue_behind_later(self.arrival, &self.undone);
+        self.earlier.extend(later);
     }
 
     /// Waits for the earlier attempts, and returns the refusals that they got.
@@ -418,6 +491,25 @@ mod tests {
             drop(running);
             let queue = locked(&turns.queue);
             assert!(queue.by_order.is_empty() && queue.by_arrival.is_empty());
+        }
+    }
+
+    #[tokio::test]
+    async fn a_refund_waits_for_a_sale_that_is_read_after_it_unless_that_sale_waits_for_the_refund() {
+        let void = |of: &str| json!({ "of": of, "reference": format!("void-{of}") });
+        let ann = |reference| sale("ann@A", reference);
+
+        for (requests, expected) in [
+            (vec![vec![void("1")], vec![ann("1")], vec![ann("2")]], vec![1, 0, 0]),
+            (vec![vec![ann("1"), void("1")], vec![ann("1"), void("1")]], vec![0, 1]),
+            (vec![vec![void("1"), ann("2")], vec![ann("2"), ann("3")], vec![ann("3"), ann("1")]], vec![0, 1, 1]),
+            (vec![vec![void("1"), ann("3")], vec![ann("1"), void("2")], vec![ann("2"), ann("3")]], vec![1, 0, 1]),
+        ] {
+            let turns = Arc::default();
+            let mut queued: Vec<_> = requests.iter().map(|rows| enter(&turns, "till", rows, 10)).collect();
+            queued.iter_mut().for_each(Turn::queue_behind_undone);
+            let awaited: Vec<_> = queued.iter().map(|turn| turn.earlier.len()).collect();
+            assert_eq!(awaited, expected, "{requests:?}");
         }
     }
 

@@ -25,6 +25,7 @@ use crate::http::attempts::timing;
 use crate::http::attempts::turns::{OrderNames, Turn, Turns};
 use crate::http::orders::new_payment::NewPayment;
 use crate::http::requests::answer::Problem;
+use crate::http::server::roll_call::RollCalls;
 use crate::http::{ServerState, Watched};
 use crate::ledger::Wait;
 use crate::ledger::home::WAIT_MS_MAX;
@@ -58,14 +59,19 @@ pub(in crate::http) struct Clients {
 }
 
 impl Clients {
-    pub(in crate::http) fn new(pool: Arc<ClientPool>, access: Option<Access>, monitor: Watched) -> Arc<Self> {
+    pub(in crate::http) fn new(
+        pool: Arc<ClientPool>,
+        access: Option<Access>,
+        monitor: Watched,
+        roll_calls: RollCalls,
+    ) -> Arc<Self> {
         let slots = Arc::new(Semaphore::new(ORDERS_MAX));
         Arc::new(Self {
             pool,
             access,
             monitor,
             slots,
-            turns: Arc::default(),
+            turns: Arc::new(Turns::new(roll_calls)),
             seen_by_tills: Mutex::default(),
             abandoned: Mutex::default(),
         })
@@ -223,7 +229,8 @@ impl HttpCaller {
         Ok(self.adapt(self.clients.pool.lend_for_order(self.login()?, Sharing::Always)?))
     }
 
-    /// Queues a request behind the earlier attempts of its orders. Handlers call this before they await anything.
+    /// Queues a request behind the earlier attempts of its orders. Handlers call this before they await anything,
+    /// because a roll call expects a request that was read to be in the queue.
     pub(in crate::http) fn queue(&self, payments: &[Box<NewPayment>], key: Option<&Key>, deadline: Instant) -> Turn {
         let mut turn = self.clients.turns.enter(&OrderNames { client: self.name, payments, key }, deadline);
         if let Some(budget) = &self.budget {

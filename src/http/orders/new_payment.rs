@@ -172,6 +172,11 @@ impl NewPayment {
         !self.is_refund() && self.from_hold.is_none()
     }
 
+    /// Returns true for a refund, and for the release of a hold.
+    pub(in crate::http) fn is_undo(&self) -> bool {
+        self.is_refund() || self.from_hold.is_some() && self.units().is_none_or(|units| units.amount == Amount::ZERO)
+    }
+
     /// Returns the reference in the body, unless it is blank.
     pub(in crate::http) fn own_reference(&self) -> Option<&str> {
         self.reference.as_deref().filter(|text| !text.trim().is_empty())

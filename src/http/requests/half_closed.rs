@@ -4,13 +4,12 @@
 //! server answers it, but limits the number of such requests that wait, because others need their slots.
 
 use std::mem::MaybeUninit;
-use std::rc::Rc;
+use std::sync::Arc;
 use std::time::Duration;
 
 use actix_web::HttpRequest;
 use actix_web::http::StatusCode;
-use socket2::{SockRef, Socket};
-use tokio::net::TcpStream;
+use socket2::Socket;
 use tokio::sync::Semaphore;
 use tokio::time::sleep;
 
@@ -25,11 +24,11 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
 /// A second handle of a connection's socket, because the HTTP library does not report the end of the input.
 #[derive(Clone, Default)]
-pub(in crate::http) struct SocketWatch(Option<Rc<Socket>>);
+pub(in crate::http) struct SocketWatch(Option<Arc<Socket>>);
 
 impl SocketWatch {
-    pub(in crate::http) fn new(socket: &TcpStream) -> Self {
-        Self(SockRef::from(socket).try_clone().ok().map(Rc::new))
+    pub(in crate::http) fn new(socket: Arc<Socket>) -> Self {
+        Self(Some(socket))
     }
 
     pub(in crate::http) fn of(request: &HttpRequest) -> Self {
