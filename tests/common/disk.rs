@@ -2,10 +2,11 @@
 //! redis-server or paxbank.
 
 use std::path::{Path, PathBuf};
-use std::process::Command;
 use std::time::Duration;
 
 use tempfile::TempDir;
+
+use super::preload::compile;
 
 pub struct FaultyDisk {
     directory: TempDir,
@@ -14,15 +15,7 @@ pub struct FaultyDisk {
 impl FaultyDisk {
     /// Creates a disk without faults.
     pub fn new() -> Self {
-        let directory = tempfile::tempdir().unwrap();
-        let compiled = Command::new("cc")
-            .args(["-shared", "-fPIC", "-O1", "-Wall", "-Werror", "-o"])
-            .arg(directory.path().join("disk.so"))
-            .args([concat!(env!("CARGO_MANIFEST_DIR"), "/tests/common/disk.c"), "-ldl"])
-            .output()
-            .expect("a C compiler is installed: tests/all.sh sees to it");
-        assert!(compiled.status.success(), "{}", String::from_utf8_lossy(&compiled.stderr));
-        Self { directory }
+        Self { directory: compile("disk") }
     }
 
     /// Returns the environment variables for a server on this disk.

@@ -6,6 +6,20 @@ use std::process::Command;
 
 use tempfile::TempDir;
 
+/// Compiles `NAME.c` of this folder, and returns a new directory with the library `NAME.so`.
+pub fn compile(name: &str) -> TempDir {
+    let directory = tempfile::tempdir().unwrap();
+    let compiled = Command::new("cc")
+        .args(["-shared", "-fPIC", "-O1", "-Wall", "-Werror", "-o"])
+        .arg(directory.path().join(format!("{name}.so")))
+        .arg(format!("{}/tests/common/{name}.c", env!("CARGO_MANIFEST_DIR")))
+        .arg("-ldl")
+        .output()
+        .expect("a C compiler is installed: tests/all.sh sees to it");
+    assert!(compiled.status.success(), "{}", String::from_utf8_lossy(&compiled.stderr));
+    directory
+}
+
 pub struct PreloadedLibrary {
     directory: TempDir,
 }
@@ -13,16 +27,7 @@ pub struct PreloadedLibrary {
 impl PreloadedLibrary {
     /// Compiles the library, and checks that it works.
     pub fn new() -> Self {
-        let directory = tempfile::tempdir().unwrap();
-        let source = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/common/preload.c");
-        let compiled = Command::new("cc")
-            .args(["-shared", "-fPIC", "-O1", "-Wall", "-Werror", "-o"])
-            .arg(directory.path().join("preload.so"))
-            .args([source, "-ldl"])
-            .output()
-            .expect("a C compiler is installed: tests/all.sh sees to it");
-        assert!(compiled.status.success(), "{}", String::from_utf8_lossy(&compiled.stderr));
-        let preload = Self { directory };
+        let preload = Self { directory: compile("preload") };
         preload.assert_shifts_clocks();
         preload
     }

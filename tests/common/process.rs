@@ -165,6 +165,8 @@ fn spawn(arguments: &[String], level: &str, place: &Place) -> (Child, Log, JoinH
     let mut child = command
         .args(arguments)
         .args(["--log-format", "json"])
+        // Servers have several HTTP threads by default, and a small test machine would have one.
+        .env("PAXBANK_HTTP_THREADS", "3")
         .envs(place.environment.iter().map(|(name, value)| (name, value)))
         .stdin(Stdio::null())
         .stdout(Stdio::null())

@@ -43,6 +43,10 @@ pub struct Node {
 
 impl Node {
     pub async fn start(level: &str) -> Self {
+        Self::start_with(level, &[]).await
+    }
+
+    pub async fn start_with(level: &str, more_arguments: &[&str]) -> Self {
         raise_file_limit();
         let directory = tempfile::tempdir().unwrap();
         let genesis = directory.path().join("genesis.toml");
@@ -53,6 +57,7 @@ impl Node {
         let arguments = ["--id", "A", "--peer-listen", "127.0.0.1:0", "--client-listen", "127.0.0.1:0"];
         let mut arguments = arguments.map(str::to_owned).to_vec();
         arguments.extend(["--genesis".to_owned(), genesis.display().to_string(), "--store".to_owned(), store]);
+        arguments.extend(more_arguments.iter().map(|argument| (*argument).to_owned()));
         Self { process: NodeProcess::start(&arguments, level).await, _directory: directory }
     }
 

@@ -132,7 +132,8 @@ class Cluster:
     def spawn(self, site: str) -> None:
         with open(self.folder / f"{site}.log", "a") as log:
             words = [str(self.program), "node", *self.flags[site].split()]
-            self.nodes[site] = subprocess.Popen(words, cwd=self.folder, stdout=log, stderr=log)
+            environment = {"PAXBANK_HTTP_THREADS": "3", **os.environ}
+            self.nodes[site] = subprocess.Popen(words, cwd=self.folder, env=environment, stdout=log, stderr=log)
 
     def kill(self, site: str) -> None:
         self.nodes[site].kill()

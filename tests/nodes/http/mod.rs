@@ -13,3 +13,5 @@ mod retries;
 mod safeguards;
 mod slow_orders;
 mod store_down;
+#[cfg(target_os = "linux")]
+mod threads;

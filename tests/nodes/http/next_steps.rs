@@ -72,7 +72,12 @@ impl Connection {
 async fn a_stall_costs_a_request_only_the_time_since_it_was_sent_and_then_only_its_id() {
     let bank = bank(100, &["A"]).await;
     let http = Http::of(&bank, "A").await;
-    assert_eq!(summary(&http.post("/v1/transfers", &payment("A", "B", 1, "first")).await.1), "approved final");
+
+    // Each HTTP thread connects with its first payment. Without time for that, a request would get the step `repeat`.
+    for reference in ["first", "second", "third"] {
+        assert_eq!(summary(&http.post("/v1/transfers", &payment("A", "B", 1, reference)).await.1), "approved final");
+    }
+
     let mut early = Connection::open(&http).await;
     let mut late = Connection::open(&http).await;
     let mut undated = Connection::open(&http).await;
