@@ -15,6 +15,7 @@ mod restored;
 mod settings;
 mod setup;
 mod thief;
+mod voters;
 mod waiting;
 
 use std::collections::BTreeMap;

@@ -216,6 +216,22 @@ async fn the_books_have_the_sales_that_a_shop_would_settle_only_on_the_next_beat
 }
 
 #[tokio::test]
+async fn members_add_names_the_store_of_another_ledger_and_advises_only_what_is_missing() {
+    let mut bank = Shops::start().await;
+    bank.kill(&["A"]).await;
+    bank.run("A", &["--no-new-bank"]).await;
+
+    bank.run("D", &["--opening", "5"]).await;
+    bank.nodes["D"].logged("is not a peer of this node").await;
+    bank.ends("members add D --deadline 2s", 3, "a store of another ledger").await;
+
+    bank.kill(&["D"]).await;
+    std::fs::remove_dir_all(bank.directory.path().join("D")).unwrap();
+    let added = bank.add("D").await;
+    assert!(added.contains("serves customers") && !added.contains("--no-new-bank"), "{added}");
+}
+
+#[tokio::test]
 async fn v1_the_voters_settle_while_most_sites_are_off() {
     let mut bank = Shops::start().await;
     for name in ["B", "C", "S", "T"] {

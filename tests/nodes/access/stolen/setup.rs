@@ -18,7 +18,7 @@ pub(super) fn as_admin(script: &str) -> String {
 }
 
 /// Starts `hq` on loopback, as the node that the scripts ask.
-async fn start_hq(office: &mut Office) {
+pub(super) async fn start_hq(office: &mut Office) {
     let clients = free_address();
     let listeners = format!("--peer-listen 127.0.0.1:0 --http-listen 127.0.0.1:0 --client-listen {clients}");
     office.run("A", &format!("--config keys/hq.toml {listeners} --client-advertise {clients}")).await;
