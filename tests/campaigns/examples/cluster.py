@@ -24,14 +24,14 @@ class Cluster(Nodes):
         return self.grant(unique("client"), "\n".join(f"{key} = {json.dumps(value)}" for key, value in section.items()))
 
     def set_up(self):
-        """Starts the nodes, and creates the accounts. Flags replace the guide's addresses and paths."""
+        """Starts the nodes, and creates the accounts. Flags stand in for the settings of init and invite."""
         for site in SITES:
             (self.folder / f"{site}.toml").write_text(SETTINGS.replace("@B", f"@{site}"))
-            self.flags[site] = f"--config {site}.toml"
+            self.flags[site] = f"--config {site}.toml --opening 0"
         self.start_all()
 
         accounts, *_, floats = blocks(GUIDE, "sh")
-        self.shell(accounts + floats)
+        self.shell("paxbank unit CR:0 --yes\n" + accounts + floats)
 
     def region(self, site, token=None):
         return Region(self.client(site, token or self.tokens["calls"], site=site), self.homes)

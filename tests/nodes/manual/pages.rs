@@ -19,8 +19,8 @@ const WITH_OWN_TEST: [&str; 7] = [
     "docs/operations/redis.md",       // manual/processes.rs
     "docs/operations/backup.md",      // manual/trial.rs
     "docs/operations/chain.md",       // shops/nat/guide.rs
+    "docs/operations/deployment.md",  // shops/nat/deployment.rs
     "docs/operations/head-office.md", // access/stolen/later.rs
-    "docs/reference/shops.md",        // shops/nat/recipe.rs
     "docs/reference/http.md",         // manual/responses.py
     "docs/start/tutorial.md",         // manual/processes.rs
 ];

@@ -14,7 +14,6 @@ use crate::manual::terminal::user_shell;
 
 const CARDS: &str = "docs/guides/gift-cards.md";
 const TILLS: &str = "docs/guides/tills.md";
-const DEPLOYMENT: &str = "docs/operations/deployment.md";
 
 /// Returns the code blocks of a recipe, each with its language.
 pub fn blocks(heading: &str) -> impl Iterator<Item = (&'static str, &'static str)> {
@@ -52,35 +51,6 @@ async fn an_anchor_is_signed_and_checked_as_shown() {
 
     let output = shell(&script, directory.path(), &[("PAXBANK_NODES", &demo.nodes)]).await;
     assert_eq!(String::from_utf8_lossy(&output.stdout).matches("matches its anchor").count(), 2, "{output:?}");
-}
-
-#[tokio::test]
-async fn three_machines() {
-    let root = tempfile::tempdir().unwrap();
-    let (at, source) = (root.path().to_str().unwrap(), env!("CARGO_MANIFEST_DIR"));
-    let programs = root.path().join("usr/local/bin");
-    std::fs::create_dir_all(&programs).unwrap();
-    std::os::unix::fs::symlink(env!("CARGO_BIN_EXE_paxbank"), programs.join("paxbank")).unwrap();
-    let mut script: String = blocks_of(page(DEPLOYMENT), "Three machines")
-        .filter(|(language, _)| *language == "sh")
-        .map(|(_, text)| text)
-        .collect();
-    for place in ["/etc/", "/var/lib/", "/usr/local/"] {
-        script = script.replace(place, &format!("{at}{place}"));
-    }
-    // The archive would need a release build, so an empty file replaces it.
-    let script = script
-        .replace("deploy/archive\n", "touch paxbank-0.tar.gz\n")
-        .replace("deploy/", &format!("{source}/deploy/"))
-        .replace("10.0.0.", "127.0.77.");
-    let script = format!(
-        ". {source}/tests/nodes/manual/machines.sh\n{script}\nuntil paxbank import {at}/var/lib/paxbank/bank.jsonl --compare; do sleep 0.1; done"
-    );
-    let output = shell(&script, root.path(), &[("ROOT", at), ("SOURCE", source)]).await;
-    let reply = String::from_utf8(output.stdout).unwrap();
-    assert!(output.status.success(), "{}\n{reply}", String::from_utf8_lossy(&output.stderr));
-    assert!(reply.contains("paxbank_state{state=\"ready\"} 1"), "{reply}");
-    assert!(reply.contains("3 of 3 nodes are ready") && reply.contains("holds the same chain"), "{reply}");
 }
 
 #[tokio::test]

@@ -1,6 +1,7 @@
 //! Tests of shops behind routers, which can only dial head office (D1 to D5). They need root, `ip` and `nft`.
 
 mod chain;
+mod deployment;
 mod guide;
 mod machines;
 mod network;

@@ -25,6 +25,8 @@ const MACHINES: [&str; 4] = ["H1", "H2", "H3", "H4"];
 pub struct Chain {
     pub nodes: BTreeMap<&'static str, NodeProcess>,
     pub shops: BTreeMap<&'static str, ShopNetwork>,
+    /// Machines with an address of their own, outside head office.
+    servers: BTreeMap<&'static str, Namespace>,
     office: Namespace,
     directory: TempDir,
 }
@@ -37,7 +39,13 @@ impl Chain {
             Ok((shops.iter().enumerate().map(shop).collect::<Result<_, String>>()?, office))
         });
         let (shops, office) = networks.inspect_err(|missing| skip(&format!("it needs NAT: {missing}"))).ok()?;
-        Some(Self { nodes: BTreeMap::new(), shops, office, directory: tempfile::tempdir().unwrap() })
+        let directory = tempfile::tempdir().unwrap();
+        Some(Self { nodes: BTreeMap::new(), shops, servers: BTreeMap::new(), office, directory })
+    }
+
+    /// Adds a place at 10.2.NUMBER.2.
+    pub fn add_server(&mut self, name: &'static str, number: usize) {
+        self.servers.insert(name, Namespace::server(&self.office, number).unwrap());
     }
 
     /// Like [`Self::without_nodes`], and starts three voters.
@@ -74,7 +82,8 @@ impl Chain {
 
     /// Returns the words before a command that runs at a place.
     pub fn enter(&self, place: &str) -> Vec<String> {
-        let mut words = self.shops.get(place).map_or(&self.office, |shop| &shop.inside).enter();
+        let own = self.shops.get(place).map(|shop| &shop.inside).or(self.servers.get(place));
+        let mut words = own.unwrap_or(&self.office).enter();
         words.push(format!("--wd={}", self.file(place, "").display()));
         words
     }

@@ -10,13 +10,28 @@ use std::time::Duration;
 use tokio::process::{Child, Command};
 use tokio::time::{Instant, sleep, timeout};
 
-use super::chain::Chain;
+use super::chain::{Chain, OFFICE};
 use super::recipe::{assert_shown, place_of};
 use crate::common::process::PATIENCE;
 use crate::manual::markdown::{blocks_of, page};
 
 /// Runs a command as the user of the services.
 const AS_SERVICE: &str = "setpriv --reuid nobody --regid $(id -g nobody) --clear-groups";
+
+/// Stands in for `scp`. A remote path has been given the folder of the local machine, which this replaces.
+const SCP: &str = r#"scp() {
+    local words=() word path
+    local -A machines=([10.0.0.1]=office [10.2.2.2]=hq2 [10.2.3.2]=hq3 [backup.example]=backup)
+    for word; do
+        case $word in
+            -p) ;;
+            -rp) words+=(-r) ;;
+            root@*) word=${word#root@} path=${word#*:}; words+=("../${machines[${word%%:*}]}/${path#"${PWD%/*}"/*/}") ;;
+            *) words+=("$word") ;;
+        esac
+    done
+    cp --preserve=mode "${words[@]}"
+}"#;
 
 /// Returns the code blocks in a section of a page.
 pub fn steps<const N: usize>(path: &str, heading: &str) -> [&'static str; N] {
@@ -43,15 +58,28 @@ impl Machines {
         Some(machines)
     }
 
+    /// Installs the package on the servers `hq2` and `hq3`.
+    pub async fn install_voters(&mut self) {
+        for (machine, number) in [("hq2", 2), ("hq3", 3)] {
+            self.chain.add_server(machine, number);
+            self.install_package(machine).await;
+        }
+    }
+
     async fn install_package(&self, machine: &str) {
         self.ok(machine, "chmod 755 . ..; install -d -m 750 -g paxbank /etc/paxbank").await;
     }
 
-    /// Replaces a machine by a new one, which has only the package.
-    pub async fn replace(&mut self, machine: &str) {
+    /// Kills the service of a machine, if it runs one.
+    pub async fn kill(&mut self, machine: &str) {
         if let Some((_, mut service)) = self.services.remove(machine) {
             service.kill().await.unwrap();
         }
+    }
+
+    /// Replaces a machine by a new one, which has only the package.
+    pub async fn replace(&mut self, machine: &str) {
+        self.kill(machine).await;
         self.exports.remove(machine);
         self.ok(machine, "rm -r ./*").await;
         self.install_package(machine).await;
@@ -61,12 +89,18 @@ impl Machines {
     fn script(&self, machine: &str, command: &str) -> String {
         let exports = self.exports.get(machine).map_or("", String::as_str);
         let root = self.chain.file(place_of(machine), "");
-        format!("umask 077; unset PAXBANK_NODES PAXBANK_IDENTITY PAXBANK_TOKEN\n{exports}\n{command}")
+        let environment = "umask 077; export no_proxy='*'; unset PAXBANK_NODES PAXBANK_IDENTITY PAXBANK_TOKEN";
+        format!("{SCP}\n{environment}\n{exports}\n{command}")
+            .replace("/etc/prometheus", &format!("{}prometheus", root.display()))
+            .replace("/usr/share/doc/paxbank", concat!(env!("CARGO_MANIFEST_DIR"), "/deploy"))
             .replace("/etc/paxbank", &format!("{}etc", root.display()))
             .replace("/var/lib/paxbank", &format!("{}var", root.display()))
             .replace("/mnt/safe", &format!("{}../safe", root.display()))
             .replace("--user paxbank", "--user nobody")
             .replace("-g paxbank", "-g $(id -g nobody)")
+            .replace("chown paxbank", "chown nobody")
+            .replace("hq2.example", "10.2.2.2")
+            .replace("hq3.example", "10.2.3.2")
             .replace("hq.example", "10.0.0.1")
             .replace("new.example", "10.0.0.2")
     }
@@ -92,8 +126,8 @@ impl Machines {
         self.chain.until(place_of(machine), &self.script(machine, command)).await;
     }
 
-    /// Runs the commands of a block. Each must succeed, and print the lines below it.
-    pub async fn follow(&mut self, block: &str) {
+    /// Runs the commands of a block. Each must succeed, and print the lines below it. Returns the last output.
+    pub async fn follow(&mut self, block: &str) -> String {
         let mut output = String::new();
         // A block in a list is indented.
         for line in block.replace("\\\n", "").lines().map(str::trim) {
@@ -106,11 +140,19 @@ impl Machines {
             } else if let Some(arguments) = command.strip_prefix("systemctl ") {
                 self.systemctl(machine, arguments).await;
             } else {
-                let folder = self.chain.file(place_of(machine), "etc").display().to_string();
+                let folder = self.chain.file(OFFICE, "etc").display().to_string();
                 output = self.ok(machine, command).await.replace(&folder, "/etc/paxbank");
                 assert!(!output.contains("guess of the time"), "a shop that has joined knows the time: {output}");
             }
         }
+        output
+    }
+
+    /// Runs the `scp` commands that a command at head office has printed, of which there must be one for each other voter.
+    pub async fn copy_as_printed(&self, output: &str) {
+        let commands: Vec<_> = output.lines().map(str::trim).filter(|line| line.starts_with("scp ")).collect();
+        assert_eq!(commands.len(), 2, "{output}");
+        self.ok("hq", &commands.join("\n")).await;
     }
 
     async fn systemctl(&mut self, machine: &str, arguments: &str) {
@@ -119,8 +161,10 @@ impl Machines {
             "enable --now" => self.start(machine, unit).await,
             "disable --now" | "stop" => self.stop(machine, unit).await,
             "restart" => {
-                self.stop(machine, unit).await;
-                self.start(machine, unit).await;
+                // A pattern stands for the running unit.
+                let unit = if unit.contains('*') { self.services[machine].0.clone() } else { unit.to_owned() };
+                self.stop(machine, &unit).await;
+                self.start(machine, &unit).await;
             }
             _ => panic!("systemctl {arguments}"),
         }
@@ -132,11 +176,20 @@ impl Machines {
         let value = |key| unit.lines().find_map(|line| line.strip_prefix(key)).unwrap();
         let environment = value("Environment=");
         let arguments = value("ExecStart=/usr/local/bin/paxbank ");
+        let file = unit.lines().find_map(|line| line.strip_prefix("EnvironmentFile=-")).unwrap_or("/dev/null");
+
+        // An invitation has the path of head office's access file, which must become that of this machine.
+        let own_path = r#"s|^access = "/.*/etc/|access = "/etc/paxbank/|"#;
+        self.ok(
+            machine,
+            &format!("[ ! -e /etc/paxbank/{instance}.toml ] || sed -i '{own_path}' /etc/paxbank/{instance}.toml"),
+        )
+        .await;
 
         // The program is passed as an open file, because its folder may be closed to other users.
         self.ok(machine, "install -d -o nobody /var/lib/paxbank; : > log").await;
         let script = format!(
-            "exec 3< \"$0\" > log 2>&1; cd /var/lib/paxbank; export {environment} RUST_LOG=info
+            "exec 3< \"$0\" > log 2>&1; cd /var/lib/paxbank; export {environment} RUST_LOG=info $(cat {file} 2> /dev/null)
             unset PAXBANK_TOKEN_FILE; exec {AS_SERVICE} /proc/self/fd/3 {arguments}"
         );
         let enter = self.chain.enter(place_of(machine));

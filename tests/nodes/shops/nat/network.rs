@@ -34,6 +34,21 @@ impl Namespace {
         office.run("ip address add 10.0.0.1/24 dev lo").map(|()| office)
     }
 
+    /// Creates a server at 10.2.NUMBER.2, which the office and the shops reach through the office's network.
+    pub fn server(office: &Self, number: usize) -> Result<Self, String> {
+        let server = Self::new()?;
+        office.run(&format!(
+            "ip link add name server{number} up type veth peer name eth0 netns {}
+             ip address add 10.2.{number}.1/24 dev server{number}
+             echo 1 > /proc/sys/net/ipv4/ip_forward",
+            server.0.id()
+        ))?;
+        server.run(&format!(
+            "ip link set eth0 up; ip address add 10.2.{number}.2/24 dev eth0; ip route add default via 10.2.{number}.1"
+        ))?;
+        Ok(server)
+    }
+
     /// Returns the words before a command that runs in this namespace.
     pub fn enter(&self) -> Vec<String> {
         vec!["nsenter".to_owned(), format!("--net=/proc/{}/ns/net", self.0.id())]

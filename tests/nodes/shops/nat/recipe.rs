@@ -1,9 +1,23 @@
-//! Runs the recipe of `docs/reference/shops.md` as it stands, trades in its shops, and then loses their head office.
+//! Sets up a retail chain without `init`, trades in its shops, and then loses their head office.
 
 use std::collections::BTreeMap;
 
 use super::chain::{Chain, OFFICE};
-use crate::manual::markdown::{blocks_of, page};
+
+/// The commands with which an operator does the work of `init` and `members add --from`.
+const SET_UP: &str = r#"hq$ paxbank certs new keys hq=10.0.0.1 --client admin
+hq$ echo 'debit = ["hq"]' >> keys/access.toml
+hq$ paxbank node --id hq --store redb:hq --opening 10000000 --peer-listen 10.0.0.1:7001 --client-listen 10.0.0.1:8001 --http-listen 10.0.0.1:8080 --identity keys/hq.pem --access keys/access.toml &
+hq$ export PAXBANK_NODES=10.0.0.1:8001 PAXBANK_IDENTITY=keys/admin.pem
+hq$ paxbank unit EUR:2 --yes
+hq$ paxbank members voters hq
+hq$ paxbank invite keys north --advance 20.00 --http-listen 192.168.1.10:8080
+hq$ paxbank invite keys south --advance 20.00 --http-listen 192.168.1.10:8080
+north$ paxbank node --config north.toml &
+south$ paxbank node --config south.toml &
+hq$ paxbank members add north south --deadline 1m
+hq$ printf '%s\n' sales@{north,south},0 cash@{north,south},5000.00 float@{north,south},500.00 | paxbank open - --from hq
+"#;
 
 /// The north sells a card.
 const SELL_A_CARD: &str = "\
@@ -134,14 +148,10 @@ impl Bakery {
 }
 
 #[tokio::test]
-async fn the_recipe_of_a_chain_of_shops() {
+async fn a_chain_of_shops_is_set_up_without_init() {
     let Some(chain) = Chain::without_nodes(&["north", "south"]) else { return };
     let mut bakery = Bakery { chain, exports: BTreeMap::new() };
-    let steps: Vec<_> =
-        blocks_of(page("docs/reference/shops.md"), "Set up a chain without init").map(|(_, block)| block).collect();
-    let [setup] = steps[..] else { panic!("{steps:?}") };
-    assert!(setup.lines().count() <= 12);
-    bakery.follow(setup).await;
+    bakery.follow(SET_UP).await;
     bakery.follow(SELL_A_CARD).await;
 
     bakery.until("south", "paxbank accounts card-", "50.00").await;
@@ -158,6 +168,6 @@ async fn the_recipe_of_a_chain_of_shops() {
     let own_books = bakery.ok("south", "paxbank report --from 2000-01-01 --to 2099-12-31 --closed north").await;
     assert!(own_books.contains("sales@south") && !own_books.contains("sales@north"), "{own_books}");
 
-    let start = setup.lines().find_map(|line| line.strip_prefix("hq$ paxbank node ")).unwrap();
+    let start = SET_UP.lines().find_map(|line| line.strip_prefix("hq$ paxbank node ")).unwrap();
     bakery.restore_head_office(start.trim_end_matches('&')).await;
 }

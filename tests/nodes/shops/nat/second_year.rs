@@ -83,7 +83,7 @@ impl Operator {
         machines.follow(import).await;
 
         let [backup, _] = steps(GUIDE, "Back up the history");
-        machines.carry("/etc/paxbank/backup.pem", "backup").await;
+        machines.carry("/etc/paxbank/backup.pem /etc/paxbank/backup.env", "backup").await;
         machines.follow(backup).await;
 
         let authority = machines.ok("hq", "mkdir /mnt/safe ../revoked; cat /etc/paxbank/bank.pem").await;

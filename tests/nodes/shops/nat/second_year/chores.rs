@@ -29,9 +29,10 @@ impl Operator {
     pub async fn rename(&mut self) {
         let [announce, restart, backup] = steps(RECIPES, "Change the host name");
         self.borrow_ca_key().await;
-        for block in [announce, restart, backup] {
-            self.follow(block).await;
-        }
+        self.follow(announce).await;
+        self.follow(restart).await;
+        self.machines.carry("/etc/paxbank/backup.env", "backup").await;
+        self.follow(backup).await;
         self.host = "new.example";
         self.update_safe_copy().await;
 
@@ -106,7 +107,7 @@ impl Operator {
     }
 
     pub async fn switch_backup(&mut self, verb: &str) {
-        self.follow(&format!("backup# systemctl {verb} --now paxbank-backup@hq.example:8001")).await;
+        self.follow(&format!("backup# systemctl {verb} --now paxbank-backup@bank")).await;
     }
 
     /// Starts a backup that is off, but only once `doctor` has reported it.
