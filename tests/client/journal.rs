@@ -1,4 +1,4 @@
-//! Tests of `paxbank journal` with nodes without an index, and with a node that fails halfway.
+//! Tests of journals and reports with nodes without an index, and with a node that fails halfway.
 
 use paxos_banking::types::Height;
 use paxos_banking::wire::client::{Call, CallBody, FailureCode, JournalCursor, JournalPage, ReplyBody, ReportPage};
@@ -34,9 +34,29 @@ async fn the_only_node_with_an_index_answers() {
     let mut bank = Bank::new().await;
     let broken = ["A", "C"].map(|name| start(&mut bank, name, |_| vec![failed(FailureCode::Store)]));
     let _sound = start(&mut bank, "B", empty_books);
-    for command in ["journal", "clearing"] {
+    for command in ["journal", "clearing", "report"] {
         let (status, answer) = november(command, &broken[0]).await;
         assert_eq!((status, answer["node"].as_str()), (INCOMPLETE, Some("B")), "{answer}");
+    }
+}
+
+#[tokio::test]
+async fn a_report_that_fails_does_not_download_the_chain() {
+    fn fails_with(code: FailureCode, call: &Call) -> Vec<Act> {
+        // A call for the chain would end the command with another code.
+        vec![failed(match call.ask {
+            CallBody::Report(_) => code,
+            _ => FailureCode::Version,
+        })]
+    }
+    let without_index: fn(&Call) -> Vec<Act> = |call| fails_with(FailureCode::Store, call);
+    let too_slow: fn(&Call) -> Vec<Act> = |call| fails_with(FailureCode::TimedOut, call);
+
+    for (script, code) in [(without_index, "store"), (too_slow, "timed_out")] {
+        let mut bank = Bank::new().await;
+        let nodes = ["A", "B", "C"].map(|name| start(&mut bank, name, script));
+        let (_, answer) = november("report", &nodes[0]).await;
+        assert_eq!(answer["error"]["code"], code, "{answer}");
     }
 }
 

@@ -1,5 +1,4 @@
-//! Reports: the credits and debits of all accounts in a period. A node sums them up from its index. If it
-//! cannot, the client reads its whole chain.
+//! Reports: the credits and debits of all accounts in a period. A node sums them up from its index.
 
 mod tally;
 
@@ -11,9 +10,10 @@ use tokio::time::Instant;
 
 use self::tally::{NameFilter, PeriodTally};
 use super::heights::Heights;
+use super::statements::is_without_index;
 use crate::client::{Client, ClientError, FromNode, Gaps, LastHeard, PeriodSums, moment_after};
-use crate::types::{Height, NodeId, Seq, Unit, UnitTable};
-use crate::wire::client::{CallBody, FailureCode, ReplyBody, ReportCall, ReportPage};
+use crate::types::{Height, NodeId, Unit, UnitTable};
+use crate::wire::client::{CallBody, ReplyBody, ReportCall, ReportCursor, ReportPage};
 
 /// A request for a report.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -107,26 +107,41 @@ impl Client {
     ///
     /// The report covers settled entries, so it lacks the payments of the last seconds.
     ///
-    /// If the node has no index, the client reads its whole chain, which needs the permission to read all accounts.
-    ///
     /// # Errors
-    /// [`ClientError`].
+    /// [`ClientError`], also if no node has an index.
     pub async fn report(
         &self,
         query: &ReportQuery,
         page_within: Duration,
     ) -> Result<FromNode<PeriodReport>, ClientError> {
         let (node, heights) = self.node_for_books(query.unsettled, page_within).await?;
-        let status = self.status_for_books(node, &heights, query.period_ms.end, page_within).await?;
+        match self.report_at(node, &heights, query, page_within).await {
+            Err(error) if !query.unsettled && error.node_error().is_some_and(|error| is_without_index(&error)) => {
+                let other = self.node_with_index(node, page_within).await?;
+                self.report_at(other, &heights, query, page_within).await
+            }
+            result => result,
+        }
+    }
+
+    /// Returns a node that has an index, and all blocks of `longest`.
+    async fn node_with_index(&self, longest: NodeId, within: Duration) -> Result<NodeId, ClientError> {
+        let height = self.status_of(longest, within).await?.height;
+        let after_all_accounts = ReportCursor { height, account: u32::MAX, ..ReportCursor::default() };
+        let empty_page = || CallBody::Report(ReportCall { after: Some(after_all_accounts), ..ReportCall::default() });
+        Ok(self.ask_any(Some(longest), empty_page, within).await?.node)
+    }
+
+    async fn report_at(
+        &self,
+        node: NodeId,
+        heights: &Heights,
+        query: &ReportQuery,
+        page_within: Duration,
+    ) -> Result<FromNode<PeriodReport>, ClientError> {
+        let status = self.status_for_books(node, heights, query.period_ms.end, page_within).await?;
         let filter = NameFilter::new(query, status.homes.keys().chain(status.heirs.keys()));
-        let tally = match self.tally_pages(node, query, &filter, page_within).await {
-            Ok(tally) => tally,
-            // Without the right to read the chain, the first error says more.
-            Err(error) => self
-                .tally_chain(node, query, page_within)
-                .await
-                .map_err(|other| if other.has_code(FailureCode::BadCall) { error } else { other })?,
-        };
+        let tally = self.tally_pages(node, query, &filter, page_within).await?;
 
         let gaps = Gaps::until(&status, query.period_ms.end);
         let sites_off = status.unlinked_sites().into_iter().map(|site| (site, status.last_heard(site))).collect();
@@ -196,38 +211,6 @@ impl Client {
                 next => call.after = next,
             }
         }
-    }
-
-    async fn tally_chain(
-        &self,
-        node: NodeId,
-        query: &ReportQuery,
-        page_within: Duration,
-    ) -> Result<PeriodTally, ClientError> {
-        let mut tally = PeriodTally::new(&self.genesis(Some(node), page_within).await?.told, query.period_ms.clone());
-        // The log is read first. An entry that leaves it in the meantime is in the chain.
-        let mut log = Vec::new();
-        let mut log_pages = self.log(node, page_within);
-        while query.unsettled
-            && let Some(page) = log_pages.next_with_extras().await?
-        {
-            log.push(page);
-        }
-        let mut pages = self.chain(Some(node), Height(1), None, page_within);
-        let mut settled = Seq(0);
-        while let Some(blocks) = pages.next().await? {
-            for block in blocks {
-                let own = block.runs().iter().filter(|run| run.origin == node).flat_map(|run| run.entries());
-                settled = own.last().map_or(settled, |entry| entry.seq);
-                tally.add_block(&block);
-            }
-        }
-        for (entries, extras) in &log {
-            for (entry, time_ms) in entries.iter().zip(extras.times_ms()).filter(|(entry, _)| entry.seq > settled) {
-                tally.add_unsettled(entry, time_ms, extras.details(entry.seq));
-            }
-        }
-        Ok(tally)
     }
 
     /// Prefers the node with the longest chain, because others may lack the last blocks of a period that just ended.
