@@ -26,8 +26,9 @@ use self::chart::{Chart, JournalAccount};
 use self::summary::DaySummary;
 pub(crate) use self::writer::{JournalFormat, JournalWriter};
 use crate::client::{Client, ClientError, Coverage, Metadata, MovementPages};
-use crate::types::Unit;
-use crate::wire::client::Movement;
+use crate::types::{Unit, UnitTable};
+use crate::wire::client::{Movement, ReportPage};
+use crate::wire::offload::offload;
 
 /// Number of opening or closing balances in one record.
 const BALANCES_PER_RECORD: usize = 1_000;
@@ -50,6 +51,14 @@ pub(crate) enum Record {
     Entry(JournalEntry),
     /// The balances of some accounts at the end of the period's last day.
     Closing(Date, Vec<Posting>),
+}
+
+impl Record {
+    pub(crate) fn postings(&self) -> &[Posting] {
+        match self {
+            Self::Entry(JournalEntry { postings, .. }) | Self::Closing(_, postings) => postings,
+        }
+    }
 }
 
 /// Postings that add up to 0 in each unit.
@@ -84,6 +93,24 @@ struct Balances {
     closing: i128,
 }
 
+/// The balances of all accounts of a journal, as far as they were read.
+struct BalanceTally {
+    chart: Chart,
+    units: UnitTable,
+    by_account: BTreeMap<(JournalAccount, Unit), Balances>,
+}
+
+impl BalanceTally {
+    fn add_page(&mut self, page: &ReportPage) {
+        for (account, sums) in &page.lines {
+            let balances =
+                self.by_account.entry((self.chart.account_of(*account), self.units.of(*account))).or_default();
+            balances.opening -= sums.before;
+            balances.closing -= sums.after();
+        }
+    }
+}
+
 /// The next part of a journal. Opening and closing balances continue at an index of [`Journal::balances`].
 enum Stage {
     Opening(usize),
@@ -108,14 +135,11 @@ impl Journal {
         let pages = client.movements(query.period_ms, page_within).await?;
         let summary = query.summary.is_some().then(DaySummary::default);
         let chart = Chart::new(query.summary);
-        let mut balances = BTreeMap::<_, Balances>::new();
-        let sums = pages.visit_sums(client, |account, sums| {
-            let balances = balances.entry((chart.account_of(account), pages.units.of(account))).or_default();
-            balances.opening -= sums.before;
-            balances.closing -= sums.after();
-        });
-        sums.await?;
-        let balances = balances.into_iter().collect();
+
+        let tally = BalanceTally { chart, units: pages.units.clone(), by_account: BTreeMap::new() };
+        let BalanceTally { chart, by_account, .. } = pages.fold_report(client, tally, BalanceTally::add_page).await?;
+        let balances: Vec<_> = offload(by_account.len(), move || by_account.into_iter().collect()).await;
+
         Ok(Self { pages, chart, zone: query.zone, balances, summary, stage: Stage::Opening(0) })
     }
 
@@ -147,7 +171,11 @@ impl Journal {
                 let postings = self.balances_from(first, |balances| balances.closing).collect();
                 return Ok(Some(vec![Record::Closing(self.last_time().date(), postings)]));
             }
-            Stage::Closing(_) => return Ok(None),
+            Stage::Closing(_) => {
+                let balances = std::mem::take(&mut self.balances);
+                offload(balances.len(), move || drop(balances)).await;
+                return Ok(None);
+            }
         };
         Ok(Some(entries.into_iter().map(Record::Entry).collect()))
     }

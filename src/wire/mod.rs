@@ -6,6 +6,7 @@
 //! - `version`: the versions of the client protocol, and the check that both sides share one.
 //! - `connect`, `socket`: connections with and without TLS. [`access`]: who connects, and what they may do.
 //! - `forward`: a connection that one node forwards to another.
+//! - `offload`: runs the work on a large reply on another thread.
 //!
 //! [`crate::paxos::Message`] has the messages between nodes. `docs/internals/wire` describes every byte, and
 //! `tests/checks/wire_golden` checks that page.
@@ -31,6 +32,7 @@ mod left_behind;
 mod leg;
 pub(crate) mod lists;
 pub(crate) mod members;
+pub(crate) mod offload;
 mod outcome;
 pub(crate) mod reach;
 mod recall;

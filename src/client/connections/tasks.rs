@@ -16,7 +16,11 @@ use super::units::KnownUnits;
 use crate::client::error::NodeError;
 use crate::wire::client::Reply;
 use crate::wire::frame::{FrameError, read_frame};
+use crate::wire::offload::offload;
 use crate::wire::socket::{ReadHalf, WriteHalf};
+
+/// Size of a reply that takes about as long to decode as one item of other work.
+const BYTES_PER_ITEM: usize = 256;
 
 /// Time after which a node that accepts no bytes counts as broken.
 const WRITE_MAX: Duration = Duration::from_secs(10);
@@ -48,7 +52,7 @@ pub(super) async fn read(
 ) {
     let node = calls.node();
     let why = loop {
-        match read_frame(&mut from, &REPLY_LIMITS).await.and_then(|frame| Ok(Reply::from_bytes(&frame)?)) {
+        match read_reply(&mut from).await {
             Ok(Reply { tag, told, further_units, clock_offset_ms, .. }) => {
                 test_clock.learn(clock_offset_ms);
                 units.learn_further(further_units);
@@ -67,4 +71,9 @@ pub(super) async fn read(
     };
     calls.fail(Arc::new(why));
     writer.abort();
+}
+
+async fn read_reply(from: &mut BufReader<ReadHalf>) -> Result<Reply, FrameError> {
+    let frame = read_frame(from, &REPLY_LIMITS).await?;
+    Ok(offload(frame.len() / BYTES_PER_ITEM, move || Reply::from_bytes(&frame)).await?)
 }

@@ -5,9 +5,11 @@ use std::ops::Range;
 use std::time::Duration;
 
 use super::heights::Heights;
-use crate::client::{Client, ClientError, Gaps, LastHeard, Metadata, PeriodSums, Status};
-use crate::types::{AccountId, Height, NodeId, UnitTable};
-use crate::wire::client::{CallBody, JournalCall, JournalPage, Movement, ReplyBody, ReportCall, ReportCursor};
+use crate::client::{Client, ClientError, Gaps, LastHeard, Metadata, Status};
+use crate::types::{Height, NodeId, UnitTable};
+use crate::wire::client::{
+    CallBody, JournalCall, JournalPage, Movement, ReplyBody, ReportCall, ReportCursor, ReportPage,
+};
 
 /// The warning about a site that has sold without a trusted clock.
 pub(crate) const GUESSED_TIME: &str = "had to guess the time of some sales, so they may be dated into another period";
@@ -115,21 +117,17 @@ impl MovementPages {
         Ok(Some(page.into_movements()))
     }
 
-    /// Passes the lines of the period's report to `visit`, at the height of the movements. An account may have several
+    /// Adds the pages of the period's report to `sums`, at the height of the movements. An account may have several
     /// lines, which add up.
-    pub(crate) async fn visit_sums(
+    pub(crate) async fn fold_report<Sums: Send + 'static>(
         &self,
         client: &Client,
-        mut visit: impl FnMut(AccountId, &PeriodSums),
-    ) -> Result<(), ClientError> {
+        sums: Sums,
+        add_page: fn(&mut Sums, &ReportPage),
+    ) -> Result<Sums, ClientError> {
         let Coverage { node, height, period_ms: Range { start: from_ms, end: to_ms }, .. } = self.coverage;
         let after = Some(ReportCursor { height, ..ReportCursor::default() });
         let call = ReportCall { from_ms, to_ms, after, ..ReportCall::default() };
-        let pages = client.visit_report_pages(node, call, self.page_within, |page| {
-            for (account, sums) in &page.lines {
-                visit(*account, sums);
-            }
-        });
-        pages.await
+        client.fold_report_pages(node, call, self.page_within, sums, add_page).await
     }
 }

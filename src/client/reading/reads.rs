@@ -13,6 +13,7 @@ use crate::client::{Client, millis, moment_after};
 use crate::ledger::Genesis;
 use crate::types::{AccountId, Height, NodeId, UnitTable};
 use crate::wire::client::{Balance, CallBody, Failure, FailureCode, ReadLevel, ReplyBody};
+use crate::wire::offload::offload;
 
 /// An answer, and the node that it came from.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -93,20 +94,21 @@ impl Client {
         let ReplyBody::Genesis(mut pages) = first else { return Err(no_answer().into()) };
         while !pages.is_whole() {
             let ReplyBody::Genesis(next) = ask(pages.last()).await? else { return Err(no_answer().into()) };
-            if !pages.add(next) {
-                return Err(no_answer().into());
-            }
+            let added = offload(next.opening.len(), move || pages.add(next).then_some(pages));
+            pages = added.await.ok_or_else(no_answer)?;
         }
-        // The genesis has the first units of the bank. Its hash determines their number.
+
         let known = self.directory.units.table();
-        let with_first = |count: usize| {
-            let units = UnitTable::new(pages.unit).with(known.further()[..count].iter().copied()).ok()?;
-            Genesis::with_units(pages.nodes.clone(), pages.opening.clone(), &units).ok()
-        };
-        let mut candidates = (0..=known.further().len()).filter_map(with_first);
         let id = self.lineage().map(|lineage| lineage.genesis());
-        let genesis = candidates.find(|genesis| Some(genesis.id()) == id);
-        genesis.ok_or_else(|| no_answer().into())
+        let genesis = offload(pages.opening.len(), move || {
+            // The genesis has the first units of the bank. Its hash determines their number.
+            let with_first = |count: usize| {
+                let units = UnitTable::new(pages.unit).with(known.further()[..count].iter().copied()).ok()?;
+                Genesis::with_units(pages.nodes.clone(), pages.opening.clone(), &units).ok()
+            };
+            (0..=known.further().len()).filter_map(with_first).find(|genesis| Some(genesis.id()) == id)
+        });
+        genesis.await.ok_or_else(|| no_answer().into())
     }
 
     /// Settles the logs of all reachable nodes. Returns the new height, and the nodes whose entries are not included.

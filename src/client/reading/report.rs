@@ -14,6 +14,7 @@ use super::statements::is_without_index;
 use crate::client::{Client, ClientError, FromNode, Gaps, LastHeard, PeriodSums, moment_after};
 use crate::types::{Height, NodeId, Unit, UnitTable};
 use crate::wire::client::{CallBody, ReplyBody, ReportCall, ReportCursor, ReportPage};
+use crate::wire::offload::offload;
 
 /// A request for a report.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -145,30 +146,35 @@ impl Client {
 
         let gaps = Gaps::until(&status, query.period_ms.end);
         let sites_off = status.unlinked_sites().into_iter().map(|site| (site, status.last_heard(site))).collect();
+        let guessed_time = heights.sites_that_guessed(&status, &query.period_ms);
         let units = self.directory.units.table();
-        let lines: Vec<_> = units.iter().flat_map(|unit| tally.lines(query, &filter, &units, unit)).collect();
-        let has_new_money = lines.iter().any(|line| line.sums.new_money != 0);
-        let report = PeriodReport {
-            query: query.clone(),
-            height: tally.height,
-            units,
-            lines,
-            has_advances: tally.has_advances,
-            has_refills: tally.has_any(|sums| sums.refills),
-            has_breakage: tally.has_any(|sums| sums.breakage),
-            has_new_money,
-            gaps,
-            sites_off,
-            guessed_time: heights.sites_that_guessed(&status, &query.period_ms),
-        };
-        Ok(FromNode { node, told: report })
+        let query = query.clone();
+
+        let report = offload(tally.accounts_len(), move || {
+            let lines: Vec<_> = units.iter().flat_map(|unit| tally.lines(&query, &filter, &units, unit)).collect();
+            let has_new_money = lines.iter().any(|line| line.sums.new_money != 0);
+            PeriodReport {
+                query,
+                height: tally.height,
+                units,
+                lines,
+                has_advances: tally.has_advances,
+                has_refills: tally.has_any(|sums| sums.refills),
+                has_breakage: tally.has_any(|sums| sums.breakage),
+                has_new_money,
+                gaps,
+                sites_off,
+                guessed_time,
+            }
+        });
+        Ok(FromNode { node, told: report.await })
     }
 
     async fn tally_pages(
         &self,
         node: NodeId,
         query: &ReportQuery,
-        filter: &NameFilter<'_>,
+        filter: &NameFilter,
         page_within: Duration,
     ) -> Result<PeriodTally, ClientError> {
         let Range { start: from_ms, end: to_ms } = query.period_ms;
@@ -183,19 +189,18 @@ impl Client {
             by_site: query.by_site && !filter.needs_names_of_accounts(),
             moved: query.moved,
         };
-        let mut tally = PeriodTally::default();
-        self.visit_report_pages(node, call, page_within, |page| tally.add_page(page)).await?;
-        Ok(tally)
+        self.fold_report_pages(node, call, page_within, PeriodTally::default(), PeriodTally::add_page).await
     }
 
-    /// Passes each page of a report to `visit`, from the page that `call` asks for to the last one.
-    pub(super) async fn visit_report_pages(
+    /// Adds each page of a report to `sums`, from the page that `call` asks for to the last one.
+    pub(super) async fn fold_report_pages<Sums: Send + 'static>(
         &self,
         node: NodeId,
         mut call: ReportCall,
         page_within: Duration,
-        mut visit: impl FnMut(&ReportPage),
-    ) -> Result<(), ClientError> {
+        mut sums: Sums,
+        add_page: fn(&mut Sums, &ReportPage),
+    ) -> Result<Sums, ClientError> {
         loop {
             let until = moment_after(Instant::now(), page_within);
             let reply = self.try_for(node, until, until, CallBody::Report(call)).await.map_err(|(error, _)| error)?;
@@ -204,9 +209,16 @@ impl Client {
                 _ => return Err(self.unexpected_response(node, "a report")),
             };
             self.record_height_of(node, page.height);
-            visit(&page);
-            match page.next {
-                None => return Ok(()),
+
+            let next = page.next;
+            sums = offload(page.lines.len(), move || {
+                add_page(&mut sums, &page);
+                sums
+            })
+            .await;
+
+            match next {
+                None => return Ok(sums),
                 next if next == call.after => return Err(self.unexpected_response(node, "the next lines")),
                 next => call.after = next,
             }

@@ -10,6 +10,7 @@ use crate::client::{Client, ClientError, FromNode, Gaps, ListedPayment, Metadata
 use crate::ledger::metadata::MetadataKeys;
 use crate::types::{Height, Unit, UnitTable};
 use crate::wire::client::LIST_PAGE_MAX;
+use crate::wire::offload::offload;
 
 const GROUP_KEYS_MAX: usize = 3;
 
@@ -105,7 +106,8 @@ impl Client {
         }
 
         let skipped_refunds = groups.skipped_refunds;
-        Ok(FromNode { node, told: PaymentTotals { height, lines: groups.into_lines(), skipped_refunds, gaps } })
+        let lines = offload(groups.by_values.len(), move || groups.into_lines()).await;
+        Ok(FromNode { node, told: PaymentTotals { height, lines, skipped_refunds, gaps } })
     }
 }
 

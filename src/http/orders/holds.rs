@@ -23,6 +23,7 @@ use crate::http::callers::till::PathAccount;
 use crate::http::reading::cut_off;
 use crate::http::requests::answer::{Problem, Problems};
 use crate::http::requests::body::Body;
+use crate::http::requests::large;
 use crate::http::requests::waiting::{HoldParams, OrderTerms, Within};
 use crate::ledger::{Action, Manner, Wait};
 use crate::output::json::{self, Code, HoldJson, OutcomeCode, OutcomeJson};
@@ -330,7 +331,7 @@ pub(in crate::http) async fn get_holds(
     caller: HttpCaller,
     account: PathAccount,
     params: web::Query<HoldsParams>,
-) -> Result<web::Json<AccountHolds>, Problem> {
+) -> Result<HttpResponse, Problem> {
     let after = params.after.as_deref().map(parse_next).transpose()?;
     let count = params.count.unwrap_or(HOLDS_TOLD_MAX);
     if !(1..=HOLDS_TOLD_MAX).contains(&count) {
@@ -338,12 +339,15 @@ pub(in crate::http) async fn get_holds(
     }
     let FromNode { node, told: page } =
         caller.in_time().client().await?.hold_page(*account, after, count, params.within_ms.0).await?;
-    Ok(web::Json(AccountHolds {
-        account: *account,
+    let account = *account;
+
+    let response = large::json(page.holds.len(), move || AccountHolds {
+        account,
         holds: page.holds.iter().map(HoldJson::from).collect(),
         node,
         height: page.height,
         not_heard: page.not_heard,
         next: page.next.map(|(from, id)| format!("{from}:{id}")),
-    }))
+    });
+    Ok(response.await)
 }

@@ -26,6 +26,7 @@ use crate::http::callers::pool::{Borrowed, Sharing};
 use crate::http::reading::cut_off;
 use crate::http::requests::answer::{Problem, Problems};
 use crate::http::requests::body::Body;
+use crate::http::requests::large;
 use crate::http::requests::waiting::{OrderTerms, WaitParams, Within};
 use crate::ledger::{Action, REFERENCE_BYTES_MAX, Wait};
 use crate::output::json::{self, Code, NextStep, OutcomeCode, OutcomeJson, Purpose, ReasonJson};
@@ -372,7 +373,7 @@ pub(in crate::http) struct ReferenceQuery {
 pub(in crate::http) async fn find_transfers(
     caller: HttpCaller,
     query: web::Query<ReferenceQuery>,
-) -> Result<web::Json<json::PaymentsJson>, Problem> {
+) -> Result<HttpResponse, Problem> {
     let client = caller.in_time().client().await?;
     let reference = query.reference.trim();
     if reference.is_empty() || reference.len() > REFERENCE_BYTES_MAX {
@@ -380,5 +381,6 @@ pub(in crate::http) async fn find_transfers(
     }
     let before = query.before.as_deref().map(str::parse::<client::PaymentCursor>).transpose();
     let before = before.map_err(|error| Problem::usage(format!("before: {error}")))?;
-    Ok(web::Json((&client.find_by_name(reference, before, query.within_ms.0).await?).into()))
+    let findings = client.find_by_name(reference, before, query.within_ms.0).await?;
+    Ok(large::json(findings.found.len(), move || json::PaymentsJson::from(&findings)).await)
 }

@@ -2,13 +2,14 @@
 
 use std::sync::Arc;
 
-use actix_web::{get, web};
+use actix_web::{HttpResponse, get, web};
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
 use super::cut_off::incomplete;
 use crate::http::callers::clients::HttpCaller;
 use crate::http::requests::answer::{NumberParam, Problem, Problems};
+use crate::http::requests::large;
 use crate::http::requests::waiting::{TimeoutParams, Within};
 use crate::ledger;
 use crate::output::json::{BlockJson, Code, EntryJson, GapsJson};
@@ -68,6 +69,11 @@ pub(in crate::http) fn limit_entries(mut blocks: Vec<Arc<ledger::Block>>) -> Vec
     blocks
 }
 
+/// Returns the number of entries in these blocks.
+pub(in crate::http) fn entry_count(blocks: &[Arc<ledger::Block>]) -> usize {
+    blocks.iter().map(|block| block.entry_count()).sum()
+}
+
 /// Lists blocks in height order.
 #[utoipa::path(
     tag = "chain",
@@ -78,7 +84,7 @@ pub(in crate::http) fn limit_entries(mut blocks: Vec<Arc<ledger::Block>>) -> Vec
 pub(in crate::http) async fn get_blocks(
     caller: HttpCaller,
     params: web::Query<Blocks>,
-) -> Result<web::Json<ChainPage>, Problem> {
+) -> Result<HttpResponse, Problem> {
     let Blocks { from, within_ms } = params.into_inner();
     let client = caller.client().await?;
     let from = Height(from.0);
@@ -90,9 +96,13 @@ pub(in crate::http) async fn get_blocks(
     if from == Height(0) {
         blocks.push(BlockJson::from(&client.genesis(pages.node(), within_ms.0).await?.told));
     }
-    blocks.extend(found.iter().map(|block| BlockJson::from(&**block)));
     let incomplete = incomplete(&client, pages.node()).await;
-    Ok(web::Json(ChainPage { blocks, height, next, incomplete }))
+
+    let response = large::json(entry_count(&found), move || {
+        blocks.extend(found.iter().map(|block| BlockJson::from(&**block)));
+        ChainPage { blocks, height, next, incomplete }
+    });
+    Ok(response.await)
 }
 
 /// Returns a block.
@@ -106,16 +116,16 @@ pub(in crate::http) async fn get_block(
     caller: HttpCaller,
     height: web::Path<NumberParam>,
     timeout: web::Query<TimeoutParams>,
-) -> Result<web::Json<BlockJson>, Problem> {
+) -> Result<HttpResponse, Problem> {
     let client = caller.client().await?;
     let height = Height(height.0);
     let within = timeout.within_ms.0;
     if height == Height(0) {
-        return Ok(web::Json(BlockJson::from(&client.genesis(None, within).await?.told)));
+        return Ok(HttpResponse::Ok().json(BlockJson::from(&client.genesis(None, within).await?.told)));
     }
     let mut pages = client.chain(None, height, Some(height), within);
-    match pages.next().await?.unwrap_or_default().first() {
-        Some(block) => Ok(web::Json(BlockJson::from(&**block))),
+    match pages.next().await?.unwrap_or_default().pop() {
+        Some(block) => Ok(large::json(block.entry_count(), move || BlockJson::from(&*block)).await),
         None => {
             let end = pages.height().unwrap_or_default();
             let gaps = client.chain_gaps(pages.node()).await;
@@ -165,12 +175,16 @@ pub(in crate::http) async fn get_log(
     caller: HttpCaller,
     node: web::Path<NodeId>,
     params: web::Query<LogParams>,
-) -> Result<web::Json<LogPage>, Problem> {
+) -> Result<HttpResponse, Problem> {
     let page =
         caller.client().await?.log(*node, params.within_ms.0).from(Seq(params.from.0)).next_with_extras().await?;
     let (entries, extras) = page.unwrap_or_default();
     let next = entries.last().map(|last| last.seq.next());
-    let form = |(entry, time_ms): (&crate::ledger::Entry, _)| EntryJson::new(entry, time_ms, extras.details(entry.seq));
-    let entries = entries.iter().zip(extras.times_ms()).map(form).collect();
-    Ok(web::Json(LogPage { node: *node, entries, next }))
+    let node = node.into_inner();
+
+    let response = large::json(entries.len(), move || {
+        let form = |(entry, time_ms): (&ledger::Entry, _)| EntryJson::new(entry, time_ms, extras.details(entry.seq));
+        LogPage { node, entries: entries.iter().zip(extras.times_ms()).map(form).collect(), next }
+    });
+    Ok(response.await)
 }

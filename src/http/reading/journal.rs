@@ -7,6 +7,7 @@ use futures_util::StreamExt as _;
 use futures_util::stream::{iter, try_unfold};
 use serde::Deserialize;
 use tokio::sync::{Semaphore, SemaphorePermit};
+use tokio::task::yield_now;
 use tokio::time::timeout;
 use utoipa::IntoParams;
 
@@ -14,8 +15,10 @@ use super::metadata::MetadataColumns;
 use super::tables::{TableParams, attachment};
 use crate::http::callers::clients::HttpCaller;
 use crate::http::requests::answer::{Problem, Problems};
+use crate::http::requests::large;
 use crate::http::requests::queries::{QueryParams, TimeParam, period, query_flag};
 use crate::output::journal::{Journal, JournalFormat, JournalQuery, JournalWriter, Prefix};
+use crate::wire::offload::offload;
 
 /// Permits for downloads of journals. Each has the balances of all accounts in memory.
 static JOURNALS: Semaphore = Semaphore::const_new(2);
@@ -99,7 +102,7 @@ pub(in crate::http) async fn download_journal(
     let writer = JournalWriter::new(params.format, dialect, columns.unwrap_or_default());
     let header = Bytes::from(writer.header(&journal));
     let download = Download { caller, journal, writer, _permit: permit };
-    Ok(response.streaming(iter([Ok(header)]).chain(try_unfold(download, Download::next_chunk))))
+    Ok(response.streaming(large::in_parts(iter([Ok(header)]).chain(try_unfold(download, Download::next_chunk)))))
 }
 
 /// A journal whose next part is read when the caller has received the previous one.
@@ -114,11 +117,16 @@ impl Download {
     async fn next_chunk(mut self) -> Result<Option<(Bytes, Self)>, Problem> {
         let client = self.caller.client().await?;
         while let Some(records) = self.journal.next(&client).await? {
-            let text = self.writer.records(&records);
+            let postings = records.iter().map(|record| record.postings().len()).sum();
+            let mut writer = self.writer;
+            let (text, writer) = offload(postings, move || (writer.records(&records), writer)).await;
+            self.writer = writer;
+
             // An empty chunk would end the body.
             if !text.is_empty() {
                 return Ok(Some((text.into(), self)));
             }
+            yield_now().await;
         }
         Ok(None)
     }

@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use actix_web::{HttpResponse, get, web};
+use actix_web::{HttpResponse, get};
 use serde::{Deserialize, Serialize};
-use tokio::sync::Semaphore;
+use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::time::timeout;
 use utoipa::{IntoParams, ToSchema};
 
@@ -13,10 +13,12 @@ use super::tables::{TableParams, attachment, lines};
 use crate::client::{FromNode, PeriodReport, ReportQuery};
 use crate::http::callers::clients::HttpCaller;
 use crate::http::requests::answer::{Problem, Problems};
+use crate::http::requests::large;
 use crate::http::requests::queries::{Queries, TimeParam, period, query_flag};
 use crate::http::requests::waiting::TimeoutParams;
 use crate::output::json::{GapsJson, ReportLineJson, SiteOffJson};
 use crate::types::{Height, NodeId};
+use crate::wire::offload::offload;
 
 /// Permits for reports in progress. Each has all its accounts in memory.
 static REPORTS: Semaphore = Semaphore::const_new(2);
@@ -108,9 +110,11 @@ pub(in crate::http) struct ReportResponse {
 pub(in crate::http) async fn get_report(
     caller: HttpCaller,
     params: Queries<ReportParams, TimeoutParams>,
-) -> Result<web::Json<ReportResponse>, Problem> {
-    let FromNode { node, told: report } = make_report(&caller.in_time(), &params.0, params.1.within_ms.0).await?;
-    Ok(web::Json(ReportResponse {
+) -> Result<HttpResponse, Problem> {
+    let (FromNode { node, told: report }, _permit) =
+        make_report(&caller.in_time(), &params.0, params.1.within_ms.0).await?;
+
+    let response = large::json(report.lines.len(), move || ReportResponse {
         from_ms: report.query.period_ms.start,
         to_ms: report.query.period_ms.end,
         height: report.height,
@@ -121,7 +125,8 @@ pub(in crate::http) async fn get_report(
         lines: report.lines.iter().map(|line| ReportLineJson::new(&report, line)).collect(),
         totals: ReportLineJson::totals(&report),
         notice: report.notice(),
-    }))
+    });
+    Ok(response.await)
 }
 
 /// Returns the lines of a report as CSV.
@@ -138,22 +143,27 @@ pub(in crate::http) async fn download_report(
     params: Queries<ReportParams, TableParams>,
 ) -> Result<HttpResponse, Problem> {
     let (dialect, _) = params.1.form()?;
-    let FromNode { node, told: report } = make_report(&caller, &params.0, params.1.within_ms.0).await?;
-    let rows = report.lines.iter().map(|line| dialect.report_row(&report, line));
-    let table = lines(std::iter::once(dialect.report_header(&report)).chain(rows));
-    Ok(attachment("report", node, report.gaps.as_ref()).body(table))
+    let (FromNode { node, told: report }, _permit) = make_report(&caller, &params.0, params.1.within_ms.0).await?;
+
+    let head = attachment("report", node, report.gaps.as_ref());
+    let table = offload(report.lines.len(), move || {
+        let rows = report.lines.iter().map(|line| dialect.report_row(&report, line));
+        lines(std::iter::once(dialect.report_header(&report)).chain(rows))
+    });
+    Ok(large::with_body(head, table.await))
 }
 
+/// Returns a report with its permit, which the caller keeps while it encodes the report.
 async fn make_report(
     caller: &HttpCaller,
     &ReportParams { from_ms, to_ms, by, unsettled, site, ref contains, moved }: &ReportParams,
     within: Duration,
-) -> Result<FromNode<PeriodReport>, Problem> {
+) -> Result<(FromNode<PeriodReport>, SemaphorePermit<'static>), Problem> {
     let period_ms = period(from_ms, to_ms)?;
-    let Ok(Ok(_permit)) = timeout(within, REPORTS.acquire()).await else {
+    let Ok(Ok(permit)) = timeout(within, REPORTS.acquire()).await else {
         return Err(Problem::busy("other reports are in progress; retry"));
     };
     let contains = contains.as_deref().map(Into::into);
     let query = ReportQuery { period_ms, by_site: by == LinesBy::Site, unsettled, site, contains, moved };
-    Ok(caller.client().await?.report(&query, within).await?)
+    Ok((caller.client().await?.report(&query, within).await?, permit))
 }

@@ -1,6 +1,6 @@
 //! The request for totals of payments by metadata.
 
-use actix_web::{HttpRequest, get, web};
+use actix_web::{HttpRequest, HttpResponse, get};
 use serde::Deserialize;
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
@@ -11,11 +11,12 @@ use super::metadata::MetadataFilter;
 use crate::client::TotalsError;
 use crate::http::callers::clients::HttpCaller;
 use crate::http::requests::answer::{Problem, Problems};
+use crate::http::requests::large;
 use crate::http::requests::queries::QueryParams;
 use crate::http::requests::waiting::Within;
 use crate::output::json::PaymentTotalsJson;
 
-/// Permits for totals. Each request has all its lines in memory, and shares the HTTP thread with sales.
+/// Permits for totals. Each request has all its lines in memory.
 static TOTALS: Semaphore = Semaphore::const_new(2);
 
 /// Parameters of totals.
@@ -44,10 +45,9 @@ pub(in crate::http) struct TotalsParams {
 pub(in crate::http) async fn get_payment_totals(
     caller: HttpCaller,
     request: HttpRequest,
-) -> Result<web::Json<PaymentTotalsJson>, Problem> {
+) -> Result<HttpResponse, Problem> {
     let mut params = QueryParams::of(&request);
     let TotalsParams { group_by, within_ms } = params.take()?;
-    let group_by: Vec<_> = group_by.iter().flat_map(|keys| keys.split(',')).map(str::trim).collect();
     let query = PaymentConditions::read(params, &caller).await?;
 
     let Ok(Ok(_permit)) = timeout(within_ms.0, TOTALS.acquire()).await else {
@@ -55,9 +55,15 @@ pub(in crate::http) async fn get_payment_totals(
     };
     let client = caller.in_time().client().await?;
 
-    match client.payment_totals(&query, &group_by, within_ms.0).await {
-        Ok(totals) => Ok(web::Json(PaymentTotalsJson::new(&group_by, totals))),
-        Err(TotalsError::Client(error)) => Err(error.into()),
-        Err(error) => Err(Problem::usage(error.to_string())),
-    }
+    let totals = match client.payment_totals(&query, &keys_in(group_by.as_deref()), within_ms.0).await {
+        Ok(totals) => totals,
+        Err(TotalsError::Client(error)) => return Err(error.into()),
+        Err(error) => return Err(Problem::usage(error.to_string())),
+    };
+    let lines = totals.told.lines.len();
+    Ok(large::json(lines, move || PaymentTotalsJson::new(&keys_in(group_by.as_deref()), totals)).await)
+}
+
+fn keys_in(list: Option<&str>) -> Vec<&str> {
+    list.into_iter().flat_map(|keys| keys.split(',')).map(str::trim).collect()
 }

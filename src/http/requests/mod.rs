@@ -4,6 +4,7 @@ pub(super) mod answer;
 pub(super) mod body;
 pub(super) mod guard;
 pub(super) mod half_closed;
+pub(super) mod large;
 pub(super) mod plain_text;
 pub(super) mod queries;
 pub(super) mod unread_body;

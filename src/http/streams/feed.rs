@@ -14,12 +14,13 @@ use super::events::event;
 use crate::client::{FromNode, Gaps, locked};
 use crate::http::Watched;
 use crate::http::callers::clients::HttpCaller;
-use crate::http::reading::chain::limit_entries;
+use crate::http::reading::chain::{entry_count, limit_entries};
 use crate::http::requests::answer::Problem;
 use crate::node::monitor::Monitor;
 use crate::output::json::BlockJson;
 use crate::types::Height;
 use crate::wire::client::Status;
+use crate::wire::offload::offload;
 
 /// Interval between two reads of the chain's height.
 pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(200);
@@ -153,7 +154,7 @@ async fn read(caller: &HttpCaller, last: u64) -> Result<Vec<Numbered>, Problem> 
     let numbered = |block: &std::sync::Arc<crate::ledger::Block>| {
         (block.height().0, event("block", block.height().0, &BlockJson::from(&**block)))
     };
-    Ok(blocks.iter().map(numbered).collect())
+    Ok(offload(entry_count(&blocks), move || blocks.iter().map(numbered).collect::<Vec<_>>()).await)
 }
 
 #[cfg(test)]

@@ -8,6 +8,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use tokio::sync::oneshot;
+use tokio::task::yield_now;
 
 use crate::actors::message::{AccountView, ReadHolds, ReadHoldsAfter, ReadWholeBalance};
 use crate::ledger::HoldId;
@@ -29,6 +30,9 @@ impl AccountView {
         self.settled.is_none() && self.spendable.is_some()
     }
 }
+
+/// Maximum number of holds that the Ledger reads in one turn, so that payments need not wait for a long list.
+const HOLDS_BATCH_MAX: usize = 4_096;
 
 impl Service {
     /// Returns the balance of an account at all sites (S12).
@@ -120,7 +124,7 @@ impl Service {
         let count = usize::try_from(count).unwrap_or(usize::MAX).clamp(1, HOLDS_TOLD_MAX);
         // An extra hold shows whether there is a next page.
         let mut holds = Vec::new();
-        let mut batch_len = count + 1;
+        let mut batch_len = HOLDS_BATCH_MAX.min(count + 1);
         loop {
             let (reply_to, batch) = oneshot::channel();
             let read = ReadHoldsAfter { account, after, count: batch_len, reply_to };
@@ -132,7 +136,8 @@ impl Service {
             if after.is_none() || holds.len() > count {
                 break;
             }
-            batch_len = HOLDS_TOLD_MAX;
+            batch_len = HOLDS_BATCH_MAX;
+            yield_now().await;
         }
         let Status { homes, heirs, peers_up, .. } = self.board_status().await?;
         let not_heard = homes.into_keys().filter(|node| *node != self.node && !heirs.contains_key(node)).collect();

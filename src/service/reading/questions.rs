@@ -34,6 +34,7 @@ use crate::wire::client::{
     LOG_PAGE_MAX, Levels, LogEntry, ReplyBody, State, StatementQuery, Status, Welcome,
 };
 use crate::wire::delays::Delays;
+use crate::wire::offload::offload;
 use crate::wire::reach::Budget;
 use crate::wire::remarks::waiting_text;
 use crate::wire::shortcut::DirectReply;
@@ -123,7 +124,8 @@ impl Answerer {
                 reply.bound_to = reads.bound_to();
                 reply.till = reads.customers();
             }
-            if self.replies.send(reply.frame()).await.is_err() {
+            let frame = offload(rows_of(&reply.told), move || reply.frame()).await;
+            if self.replies.send(frame).await.is_err() {
                 return;
             }
         }
@@ -234,6 +236,15 @@ impl Answerer {
             _ => wall_clock_ms(),
         });
         status.reason = join_reasons([status.reason.take(), trouble]);
+    }
+}
+
+/// Returns the number of rows in a reply that can have tens of thousands, and 0 for any other reply.
+fn rows_of(reply: &ReplyBody) -> usize {
+    match reply {
+        ReplyBody::Report(page) => page.lines.len(),
+        ReplyBody::HoldPage { page, .. } => page.holds.len(),
+        _ => 0,
     }
 }
 

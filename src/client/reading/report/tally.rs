@@ -12,20 +12,20 @@ use crate::wire::report::ReportPage;
 const NEW_MONEY: &str = "(new money)";
 
 /// The meaning of [`ReportQuery::contains`].
-pub(super) enum NameFilter<'a> {
+pub(super) enum NameFilter {
     All,
     /// Selects lines of a report by site.
     Sites,
     /// Selects accounts, before they are added up.
-    Accounts(&'a str),
+    Accounts(Box<str>),
 }
 
-impl<'a> NameFilter<'a> {
-    pub(super) fn new<'s>(query: &'a ReportQuery, mut sites: impl Iterator<Item = &'s NodeId>) -> Self {
+impl NameFilter {
+    pub(super) fn new<'s>(query: &ReportQuery, mut sites: impl Iterator<Item = &'s NodeId>) -> Self {
         let Some(text) = query.contains.as_deref() else { return Self::All };
         let search = SearchText::new(text);
         let names_site = query.by_site && sites.any(|site| search.is_in(site.as_str()));
-        if names_site { Self::Sites } else { Self::Accounts(text) }
+        if names_site { Self::Sites } else { Self::Accounts(text.into()) }
     }
 
     /// Returns the text by which the node can skip accounts. `None` if the filter may select a line that sums up
@@ -65,6 +65,10 @@ impl PeriodTally {
         }
     }
 
+    pub(super) fn accounts_len(&self) -> usize {
+        self.by_account.len()
+    }
+
     /// Returns true if any account has such a sum.
     pub(super) fn has_any(&self, sum: impl Fn(&PeriodSums) -> i128) -> bool {
         self.by_account.values().any(|sums| sum(sums) != 0)
@@ -74,7 +78,7 @@ impl PeriodTally {
     pub(super) fn lines(
         &self,
         query: &ReportQuery,
-        filter: &NameFilter<'_>,
+        filter: &NameFilter,
         units: &UnitTable,
         unit: Unit,
     ) -> Vec<ReportLine> {

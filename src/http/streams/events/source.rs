@@ -16,6 +16,7 @@ use crate::http::ServerState;
 use crate::http::callers::clients::{HttpCaller, wait_for_slot};
 use crate::http::requests::answer::Problem;
 use crate::http::requests::half_closed::SocketWatch;
+use crate::http::requests::large;
 use crate::http::streams::feed::{Numbered, POLL_INTERVAL, READ_TIMEOUT};
 use crate::output::json::{GapsJson, StatementEntryJson};
 use crate::types::{AccountId, Height};
@@ -166,7 +167,7 @@ impl EventSource {
         // Otherwise nginx holds events back until its buffer is full.
         response.insert_header(("x-accel-buffering", "no"));
         // The next events are read only after the client has received the previous ones.
-        Ok(response.streaming(open.events().take_until(SocketWatch::of(request).closed())))
+        Ok(response.streaming(large::in_parts(open.events().take_until(SocketWatch::of(request).closed()))))
     }
 }
 
