@@ -8,6 +8,7 @@ mod balances;
 mod bench;
 mod clocks;
 mod commands;
+mod debts;
 mod doctor;
 mod export;
 mod faults;

@@ -3,7 +3,7 @@
 use clap::Args;
 use serde_json::Value;
 
-use crate::cli::commands::shared::debt_advice;
+use crate::cli::commands::shared::debt_advice::{self, BorrowingOrders};
 use crate::cli::commands::shared::listing::Listing;
 use crate::cli::commands::{DeadlineArgs, NodesArgs};
 use crate::cli::{CommandFailure, Finished, Output};
@@ -51,8 +51,9 @@ impl ShowDebts {
             listing.item(|| summary(&page), Value::default);
         }
 
+        let orders = BorrowingOrders::default();
         loop {
-            let advice = debt_advice::for_page(&client, &page.told, self.deadline.deadline).await;
+            let advice = debt_advice::for_page(&client, &page.told, &orders, self.deadline.deadline).await;
             for debt in &page.told.debts {
                 let mut line = format!("{} owes {}", debt.account.whole(), unit.show(debt.amount));
                 let mut row = json::value(&DebtJson::new(debt, &page.told));

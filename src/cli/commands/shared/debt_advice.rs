@@ -3,6 +3,8 @@
 //! For example, an order lists a bonus and then a plan, and the bonus borrows 15 that it has spent elsewhere. Without
 //! the outage, the plan would have paid those 15, so the advice is a payment from the plan.
 
+mod borrowing_orders;
+
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -11,6 +13,7 @@ use futures_util::future::join_all;
 use futures_util::stream::iter;
 use tokio::time::timeout;
 
+pub(in crate::cli::commands) use self::borrowing_orders::BorrowingOrders;
 use crate::cli::remark;
 use crate::client::{Client, ClientError, DebtMark, DebtsPage, DueMark, Findings, Payer, ReadLevel, Receipt};
 use crate::ledger::{Found, Verdict, WholeBalance};
@@ -21,14 +24,15 @@ use crate::wire::client::StatementEntry;
 /// Number of accounts whose history is read at once.
 const READS_IN_FLIGHT: usize = 16;
 
-/// Returns the advice for each uncovered debt of a page, by the site balance that owes.
+/// Returns the advice for each uncovered debt of a page, by the site balance that owes. All pages share `orders`.
 pub(in crate::cli::commands) async fn for_page(
     client: &Client,
     page: &DebtsPage,
+    orders: &BorrowingOrders,
     within: Duration,
 ) -> BTreeMap<AccountId, String> {
     let advise = async |(&part, &amount): (&AccountId, &Amount)| {
-        let advice = match repayment(client, part, amount, within).await {
+        let advice = match repayment(client, Some(orders), part, amount, within).await {
             Some(commands) => format!("To settle it: {commands}"),
             None => write_off(None, part, amount),
         };
@@ -64,7 +68,8 @@ pub(in crate::cli::commands) async fn print_after_pay_out(
             }
             kept = kept.saturating_sub(amount);
 
-            let commands = repayment(client, part.account, amount, within).await;
+            // A search is cheaper than a block for so few debts.
+            let commands = repayment(client, None, part.account, amount, within).await;
             let commands = commands.unwrap_or_else(|| payment_command(&keepers, part.account, amount).to_string());
             remark(format_args!(
                 "{} was not paid out, because {} cannot cover a debt. To settle it: {commands}",
@@ -77,8 +82,14 @@ pub(in crate::cli::commands) async fn print_after_pay_out(
 
 /// Returns the commands with which the later payers of its orders repay a debt. Returns `None` if there are none, or if
 /// the client cannot read the history.
-async fn repayment(client: &Client, part: AccountId, amount: Amount, within: Duration) -> Option<String> {
-    let commands = timeout(within, settling_commands(client, part, amount, within)).await.ok()?.ok()?;
+async fn repayment(
+    client: &Client,
+    orders: Option<&BorrowingOrders>,
+    part: AccountId,
+    amount: Amount,
+    within: Duration,
+) -> Option<String> {
+    let commands = timeout(within, settling_commands(client, orders, part, amount, within)).await.ok()?.ok()?;
     (!commands.is_empty()).then(|| commands.join("; "))
 }
 
@@ -101,6 +112,7 @@ struct Settlement {
 /// Returns the commands that settle the newest advances of a part, up to the `uncovered` amount.
 async fn settling_commands(
     client: &Client,
+    orders: Option<&BorrowingOrders>,
     part: AccountId,
     mut uncovered: Amount,
     within: Duration,
@@ -115,7 +127,9 @@ async fn settling_commands(
     while uncovered > Amount::ZERO
         && let Some(entry) = statement.next().await?
     {
-        let StatementEntry { id: Some(id), credit, debit, details, site, returns_sweep, .. } = entry else { continue };
+        let StatementEntry { id: Some(id), height, credit, debit, details, site, returns_sweep, .. } = entry else {
+            continue;
+        };
         let details = details.unwrap_or_default();
         let is_here = site.unwrap_or(part.whole().home()) == part.home();
 
@@ -126,10 +140,16 @@ async fn settling_commands(
                 let amount = credit.min(uncovered);
                 uncovered = uncovered.saturating_sub(amount);
 
-                // An advance has the time of its payment's id. That of a hold is followed by the charge.
-                let own = payments.iter().rfind(|payment| payment.unix_ms() == id.unix_ms());
-                let Some(&payment) = own.or(payments.last()) else { continue };
-                let payers = later_payers(client, payment, part, within).await?;
+                // Half of the time is left for the search.
+                let in_block = match orders {
+                    Some(orders) => orders.later_payers(client, height, id, part, within / 2).await,
+                    None => None,
+                };
+                let payers = match in_block {
+                    Some(payers) => payers,
+                    None => search_later_payers(client, id, &payments, part, within).await?,
+                };
+
                 let settlement = by_payers.entry(payers).or_insert(Settlement { advance: id, amount: Amount::ZERO });
                 settlement.amount = sum([settlement.amount, amount]);
             }
@@ -144,13 +164,19 @@ async fn settling_commands(
     Ok(by_payers.iter().map(|(payers, settlement)| settlement.command(payers, part)).collect())
 }
 
-/// Returns the accounts that would have paid if `part` had not borrowed, by a payment or by its hold.
-async fn later_payers(
+/// Like [`BorrowingOrders::later_payers`], by a search for the payment or its hold. `payments` are those that `part`
+/// has made since the advance, the newest first.
+async fn search_later_payers(
     client: &Client,
-    payment: TransferId,
+    advance: TransferId,
+    payments: &[TransferId],
     part: AccountId,
     within: Duration,
 ) -> Result<Vec<AccountId>, ClientError> {
+    // An advance has the time of its payment's id. That of a hold is followed by the charge.
+    let own = payments.iter().rfind(|payment| payment.unix_ms() == advance.unix_ms());
+    let Some(&payment) = own.or(payments.last()) else { return Ok(Vec::new()) };
+
     let findings = client.search_id(payment, Payer::Account(part), within).await?;
     let payers = payers_after(&findings, part);
 

@@ -4,14 +4,18 @@
 //! itself reports a float that is missing or frozen.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use super::CheckResults;
-use crate::cli::commands::shared::debt_advice;
+use crate::cli::commands::shared::debt_advice::{self, BorrowingOrders};
 use crate::cli::moment::Zone;
 use crate::client::{Client, Fault, ReadLevel, STATUS_WITHIN, StatusReport};
 use crate::types::shell::paxbank;
 use crate::types::{AccountId, Unit};
 use crate::wire::client::LIST_PAGE_MAX;
+
+/// Time limit for the advice about one debt, which may need a large block.
+const ADVICE_WITHIN: Duration = Duration::from_secs(10);
 
 pub(super) async fn check_all(client: &Client, report: &StatusReport, findings: &mut CheckResults) {
     for status in report.nodes.values().flatten() {
@@ -40,9 +44,10 @@ pub(super) async fn check_all(client: &Client, report: &StatusReport, findings: 
 
 /// Lists the debts to a float that nothing will repay.
 async fn check_debts(client: &Client, float: AccountId, findings: &mut CheckResults) {
+    let orders = BorrowingOrders::default();
     let mut after = None;
     while let Ok(page) = client.debts(float, after, LIST_PAGE_MAX, STATUS_WITHIN).await {
-        for (part, advice) in debt_advice::for_page(client, &page.told, STATUS_WITHIN).await {
+        for (part, advice) in debt_advice::for_page(client, &page.told, &orders, ADVICE_WITHIN).await {
             let amount = Unit::of(float).show(page.told.uncovered[&part]);
             let message =
                 format!("{} owes {float} {amount} that it cannot cover, and no refill will. {advice}", part.whole());

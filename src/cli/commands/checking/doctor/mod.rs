@@ -165,6 +165,12 @@ impl CheckResults {
     /// Joins equal findings about several nodes, so that the report of a large bank stays short.
     fn merge_nodes(&mut self) {
         for finding in std::mem::take(&mut self.0) {
+            // There may be thousands of other findings, such as debts.
+            if !matches!(finding.subject, Subject::Nodes(_)) {
+                self.0.push(finding);
+                continue;
+            }
+
             let is_equal = |other: &&mut Finding| {
                 (other.level, &other.message, other.advice) == (finding.level, &finding.message, finding.advice)
             };
