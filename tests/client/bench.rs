@@ -15,6 +15,16 @@ async fn bench(arguments: &[&str]) -> Vec<Value> {
     value["measured"].as_array().unwrap().clone()
 }
 
+/// Checks that a measurement lists these threads, and that its bound is that of the busiest one.
+fn assert_has_threads(measured: &Value, names: &[&str]) {
+    let threads = measured["threads"]["each"].as_array().unwrap_or_else(|| panic!("{measured}"));
+    assert!(names.iter().all(|name| threads.iter().any(|thread| thread["name"] == *name)), "{measured}");
+
+    let busiest_us = threads.iter().filter_map(|thread| thread["cpu_us"].as_f64()).fold(0.0, f64::max);
+    let bound = measured["threads"]["bound_per_second"].as_f64().unwrap();
+    assert!((bound - 1e6 / busiest_us).abs() <= 1.0, "{measured}");
+}
+
 #[tokio::test]
 async fn a_load_is_measured_against_its_floor_and_verified_after_a_kill() {
     let sizes = ["--batch", "20", "--connections", "3", "--verify", "--kill"];
@@ -45,6 +55,7 @@ async fn the_default_request_has_references_and_uses_http_unless_it_is_verified(
         let workloads: Vec<_> = measured.iter().map(|row| row["workload"].as_str().unwrap()).collect();
         assert_eq!(workloads, if cfg!(feature = "http") { &["local", "till"][..] } else { &["local"] });
         assert!(measured.iter().all(|row| row["transfers"].as_u64() > Some(0)), "{measured:?}");
+        assert_has_threads(load, if cfg!(feature = "http") { &["node", "http-0"] } else { &["node"] });
     }
     let measured = bench(&["--batch", "20", "--connections", "2", "--verify", "--kill"]).await;
     assert_eq!([&measured[0]["references"], &measured[0]["http"], &measured[1]["verified"]], [true, false, true]);
@@ -81,6 +92,7 @@ async fn everyday_requests_are_measured_online_and_offline_and_streaming_calls_w
     }
     assert_eq!(streaming.iter().map(|row| &row["payers"]).collect::<Vec<_>>(), [1, 2]);
     assert!(streaming.iter().all(|row| row["calls"].as_u64() > Some(0)), "{streaming:?}");
+    assert_has_threads(&streaming[0], &["node", "http-0"]);
 }
 
 #[tokio::test]

@@ -274,9 +274,9 @@ impl LocalBank {
         let log = self.directory.path().join(format!("{}.log", member.id));
         let log = File::options().create(true).append(true).open(log).map_err(cannot)?;
         let mut command = Command::new(program);
-        // These settings are for the user's own nodes.
+        // These settings are for the user's own nodes, but the number of threads is worth measuring.
         for (name, _) in std::env::vars_os() {
-            if name.to_string_lossy().starts_with("PAXBANK_") {
+            if name.to_string_lossy().starts_with("PAXBANK_") && name != "PAXBANK_HTTP_THREADS" {
                 command.env_remove(name);
             }
         }

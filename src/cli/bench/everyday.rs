@@ -1,6 +1,6 @@
 //! `paxbank bench everyday` and `paxbank bench streaming`: the requests that surround a plain payment, over HTTP.
 
-use std::cell::{Cell, RefCell};
+use std::cell::{Cell, OnceCell, RefCell};
 use std::collections::VecDeque;
 use std::io;
 use std::time::Duration;
@@ -15,6 +15,7 @@ use super::bank::{BankSettings, LocalBank};
 use super::http_callers::read_response;
 use super::load::{Stream, connect, unreachable};
 use super::report::{BenchReport, grouped, micros, time};
+use super::threads::{ThreadCosts, ThreadTimes};
 use super::usage::Usage;
 use super::workloads::WARM_UP;
 use super::{RunBench, Workload};
@@ -289,7 +290,9 @@ pub(super) async fn streaming(bench: &RunBench, report: &mut BenchReport) -> Res
         let mut site = HttpBank::start(bench, Workload::Streaming, 1).await?;
         let open_holds = OPEN_HOLDS.min(bench.transfers.get());
         let cards = &site.cards;
+        let processes = &site.bank.processes();
         let since = &Cell::new(None);
+        let threads_before = &OnceCell::new();
         let calls = &Cell::new(0_u64);
         let began = Instant::now();
 
@@ -306,6 +309,7 @@ pub(super) async fn streaming(bench: &RunBench, report: &mut BenchReport) -> Res
                 // The measurement begins with the first charge after the warm-up.
                 if began.elapsed() >= WARM_UP {
                     since.set(since.get().or_else(|| Some(Instant::now())));
+                    threads_before.get_or_init(|| ThreadTimes::of(processes));
                     calls.set(calls.get() + 1);
                 }
             }
@@ -314,12 +318,19 @@ pub(super) async fn streaming(bench: &RunBench, report: &mut BenchReport) -> Res
         try_join_all(callers).await.map_err(|error| unreachable(&site.address, &error))?;
 
         let rate = (calls.get() as f64 / since.get().unwrap_or(began).elapsed().as_secs_f64()) as u64;
+        let threads =
+            threads_before.get().and_then(|before| ThreadTimes::of(processes).since(before).per_payment(calls.get()));
+
         let list = if payers == 1 { "one payer" } else { "two payers" };
+        let row =
+            format!("streaming {:<7} {list}: {} holds with their charges a second", bench.store.name(), grouped(rate));
+        let by_thread =
+            threads.as_ref().map_or_default(|threads| format!("\n{}", threads.line("a hold and its charge")));
         report.add_result(
-            &format!("streaming {:<7} {list}: {} holds with their charges a second", bench.store.name(), grouped(rate)),
+            &format!("{row}{by_thread}"),
             json!({
                 "workload": "streaming", "store": bench.store.name(), "payers": payers, "callers": site.callers.len(),
-                "calls": calls.get(), "calls_per_second": rate,
+                "calls": calls.get(), "calls_per_second": rate, "threads": threads.as_ref().map(ThreadCosts::json),
             }),
         );
     }

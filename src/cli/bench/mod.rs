@@ -19,6 +19,7 @@ mod redis_server;
 mod report;
 mod shared;
 mod target;
+mod threads;
 mod tigerbeetle;
 mod usage;
 mod verify;
@@ -65,6 +66,9 @@ caller waits for the answer before it sends the next.
 `floor` is the minimum time that this machine allows, measured in the same run: a loopback round trip plus an append
 with fdatasync (for local, one of each for all callers together; for settled, two round trips). A higher ratio to the
 floor is better, and 1 is never reached.
+
+On Linux, each load also shows the CPU time of a node's threads. The rate that the busiest thread allows is an upper
+bound, and no measurement. The nodes get PAXBANK_HTTP_THREADS, and none of your other settings.
 
 Exit status: 0 success, 2 usage error or no measurement, 3 no node reachable, 5 --verify or the check of the books
 failed, 130 interrupted.";

@@ -8,6 +8,7 @@ use serde_json::{Value, json};
 use tokio::sync::SetOnce;
 
 use super::floors::Floors;
+use super::threads::ThreadCosts;
 use super::usage::Usage;
 use crate::cli::{self, Finished, Output};
 
@@ -75,6 +76,7 @@ impl BenchReport {
         let at = |quantile| Duration::from_nanos(calls.value_at_quantile(quantile));
         let nodes_cpu = nodes.cpu.as_secs_f64() / seconds;
         let callers_cpu = own_cpu.as_secs_f64() / seconds;
+        let threads = nodes.threads.per_payment(*transfers);
 
         if self.output == Output::Human {
             if !self.has_head {
@@ -103,6 +105,9 @@ impl BenchReport {
                 time(*floor),
                 rate / floor_rate,
             ));
+            if let Some(threads) = &threads {
+                self.print(&threads.line("a transfer"));
+            }
         }
 
         self.measured.push(json!({
@@ -110,7 +115,7 @@ impl BenchReport {
             "http": measured.is_over_http, "references": measured.has_references,
             "transfers": transfers, "seconds": seconds, "transfers_per_second": rate,
             "call_us": call_micros(calls),
-            "cpu": { "nodes": nodes_cpu, "callers": callers_cpu },
+            "cpu": { "nodes": nodes_cpu, "callers": callers_cpu }, "threads": threads.as_ref().map(ThreadCosts::json),
             "memory_bytes_largest_node": nodes.memory_bytes,
             "calls_pushed_back": pushed_back,
             "per_transfer": {

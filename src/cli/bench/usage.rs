@@ -3,16 +3,19 @@
 use std::fs;
 use std::time::Duration;
 
+use super::threads::ThreadTimes;
 use crate::client::Client;
 
 /// Ticks of CPU time per second, as the kernel shows it to programs on every Linux.
 const TICKS: u64 = 100;
 
 /// Resources used until now by some processes, and by the machine's loopback interface.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Usage {
     /// CPU time of the nodes.
     pub(super) cpu: Duration,
+    /// CPU time of each of their threads.
+    pub(super) threads: ThreadTimes,
     /// Bytes that the nodes have written to disks.
     pub(super) disk_bytes: u64,
     /// Durable writes, as the nodes report them.
@@ -26,7 +29,7 @@ pub(super) struct Usage {
 impl Usage {
     /// Returns the usage of these processes. Values that the kernel does not report are 0.
     pub(super) fn of(processes: &[u32]) -> Self {
-        let mut usage = Self { wire_bytes: loopback_bytes(), ..Self::default() };
+        let mut usage = Self { threads: ThreadTimes::of(processes), wire_bytes: loopback_bytes(), ..Self::default() };
         for process in processes {
             usage.cpu += cpu(&format!("/proc/{process}/stat"));
             let field = |file: &str, name: &str| {
@@ -51,6 +54,7 @@ impl Usage {
     pub(super) fn since(&self, before: &Self) -> Self {
         Self {
             cpu: self.cpu.saturating_sub(before.cpu),
+            threads: self.threads.since(&before.threads),
             disk_bytes: self.disk_bytes.saturating_sub(before.disk_bytes),
             writes: self.writes.saturating_sub(before.writes),
             wire_bytes: self.wire_bytes.saturating_sub(before.wire_bytes),

@@ -64,3 +64,17 @@ pub(crate) fn disable_huge_pages() -> std::io::Result<()> {
     rustix::thread::disable_transparent_huge_pages(true)?;
     Ok(())
 }
+
+/// Returns the id, the name and the processor time of each thread of a process. Its first thread has the id of the
+/// process. Only Linux reports them.
+#[cfg(feature = "cli")]
+pub(crate) fn thread_times(process: u32) -> Vec<(u32, String, std::time::Duration)> {
+    let read_thread = |folder: std::fs::DirEntry| {
+        let read = |file: &str| std::fs::read_to_string(folder.path().join(file)).ok();
+        let id = folder.file_name().to_str()?.parse().ok()?;
+        let nanoseconds = read("schedstat")?.split_whitespace().next()?.parse().ok()?;
+        Some((id, read("comm")?.trim_end().to_owned(), std::time::Duration::from_nanos(nanoseconds)))
+    };
+    let folders = std::fs::read_dir(format!("/proc/{process}/task")).into_iter().flatten().flatten();
+    folders.filter_map(read_thread).collect()
+}

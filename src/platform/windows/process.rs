@@ -42,3 +42,8 @@ pub(crate) fn lower_thread_priority() {}
 pub(crate) fn disable_huge_pages() -> std::io::Result<()> {
     Ok(())
 }
+
+#[cfg(feature = "cli")]
+pub(crate) fn thread_times(_process: u32) -> Vec<(u32, String, std::time::Duration)> {
+    Vec::new()
+}
