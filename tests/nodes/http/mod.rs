@@ -3,6 +3,7 @@
 mod clients;
 mod holds;
 mod keys;
+mod long_reads;
 mod monitored;
 mod next_steps;
 mod openapi;
