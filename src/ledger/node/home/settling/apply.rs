@@ -257,6 +257,7 @@ impl Home {
             self.local.cache_end(event.part);
             self.forwarding.note_renewal(&self.local, &event);
         }
+        self.forwarding.note_missed_renewals(&self.local, &self.limited, block);
         self.forwarding.drop_overruled_renewals(&self.local);
 
         let timing =

@@ -13,9 +13,10 @@ use super::{is_replaced, last_successor, successor_of};
 use crate::ledger::chain::bank::schedules::ScheduleEvent;
 use crate::ledger::kind::TransferKind;
 use crate::ledger::node::home::advances::DebtCover;
+use crate::ledger::node::home::limited::LimitedSites;
 use crate::ledger::node::home::own_entry::OwnEntry;
 use crate::ledger::node::home::{Links, LocalBank};
-use crate::ledger::{AccountState, Block, Details, Schedule};
+use crate::ledger::{AccountState, Block, Details, LEVEL_WITH_SUCCESSORS, Schedule};
 use crate::types::{AccountId, Amount, sum};
 
 /// The most unfinished accounts that are examined after one block. The bound is needed because unpaid debts accumulate
@@ -63,6 +64,28 @@ impl ForwardQueue {
             }
             Schedule::End(_) => self.renewals.retain(|old, _| last_successor(local, *old) != Some(account())),
             _ => {}
+        }
+    }
+
+    /// Records the renewals that were settled before the replacements of a block, whose sites did not know them. The
+    /// date of an unconfirmed replacement follows by other rules (C10).
+    pub(in crate::ledger::node::home) fn note_missed_renewals(
+        &mut self,
+        local: &LocalBank,
+        limited: &LimitedSites,
+        block: &Block,
+    ) {
+        if block.level() < LEVEL_WITH_SUCCESSORS || local.bank.expiry_rules().is_empty() {
+            return;
+        }
+
+        for (entry, ..) in block.entries().filter(|(.., details)| details.is_some_and(|one| one.successor.is_some())) {
+            let old = local.bank.whole_of(entry.operation.account());
+            let confirmed = Succession::of(local, old).filter(|step| !limited.is_unconfirmed(local, old, step.new));
+            if let Some(end_ms) = confirmed.and_then(|step| step.missed_renewal_ms(local)) {
+                self.renewals.entry(old).or_insert(end_ms);
+                self.due.insert(old);
+            }
         }
     }
 

@@ -69,7 +69,7 @@ impl Succession {
 
     /// Returns the old account's date, if the successor lacks it only because of a top-up that was unknown at the
     /// replacement, or whose money has waited. A change of the successor's date after both must not be undone.
-    fn missed_renewal_ms(self, local: &LocalBank) -> Option<u64> {
+    pub(super) fn missed_renewal_ms(self, local: &LocalBank) -> Option<u64> {
         let dated_ms = local.dated_ms(self.new)?;
         let is_unchanged = Some(dated_ms) < local.dated_ms(self.old)
             || Some(dated_ms) <= local.bank.named_ms_unless_redated(self.old, self.new);

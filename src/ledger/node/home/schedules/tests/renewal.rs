@@ -233,6 +233,23 @@ fn c16_a_top_up_that_an_offline_site_has_spent_renews_the_successor() {
 }
 
 #[test]
+fn c16_a_spent_top_up_that_is_settled_before_the_replacement_of_an_offline_site_renews_the_successor() {
+    run_renewing(|sites| {
+        assert_eq!(load(sites, "A", 2, NOON), "approved");
+        assert_eq!(send(at(sites, "A", NOON), order(100, NEW, None)), "approved");
+        settle(sites, &NODES);
+
+        let later = NOON + DAY_MS;
+        assert_eq!(load(sites, "A", 3, later), "approved");
+        assert_eq!(pay(at(sites, "A", later), 4, "gift-1@A", 32, Details::default()), "approved");
+        settle(sites, &["A", "C"]);
+
+        assert_eq!(send(at(sites, "B", later + 1), replace(101, "gift-1..A@B", NEW)), "approved");
+        assert_eq!((new_end(sites), total(sites, NEW)), (Some(RENEWED + DAY_MS), 20));
+    });
+}
+
+#[test]
 fn c16_only_a_top_up_overrules_a_later_change_of_the_successors_date() {
     run_renewing(|sites| {
         assert_eq!(pay(at(sites, "A", NOON), 2, "gift-1@A", 9, Details::default().held_until(u64::MAX)), "approved");
