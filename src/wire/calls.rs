@@ -79,6 +79,11 @@ pub(crate) enum CallHandler<'a> {
 }
 
 impl CallBody {
+    /// Returns the question whether an account has used a key.
+    pub(crate) fn used(account: AccountId, key: Details) -> Self {
+        Self::Used { account, key, or_waiting: false, others: Vec::new() }
+    }
+
     /// Returns the row of this call.
     pub(crate) fn row(&self) -> CallRow<'_> {
         use AuditLine::{About, AboutNode, Name, Never};

@@ -48,7 +48,7 @@ impl Client {
     ) -> Result<Vec<Amount>, ClientError> {
         let ask = |account: AccountId, key: Details| async move {
             let site = account.home();
-            let question = CallBody::Used { account, key, or_waiting: false };
+            let question = CallBody::used(account, key);
             match deciding_site == Some(self.directory.serving_node(site)) {
                 true => self.ask_deciding_site(site, &question, within).await,
                 false => self.ask_briefly(site, question, within).await,
@@ -194,7 +194,7 @@ impl Client {
         key: &Details,
         within: Duration,
     ) -> Result<Option<(TransferId, Amount)>, OrderError> {
-        let question = CallBody::Used { account: part, key: key.clone(), or_waiting: false };
+        let question = CallBody::used(part, key.clone());
         Ok(use_in(self.ask_until_heard(part.home(), question, within).await?))
     }
 

@@ -204,8 +204,7 @@ impl Client {
             let Some(reference) = reference else { continue };
             let key =
                 Details { reference: Some(reference.into()), ..Details::default() }.naming(ReferenceKind::Opening);
-            let reply =
-                self.ask_until_heard(site, CallBody::Used { account, key, or_waiting: false }, delivery.left()).await?;
+            let reply = self.ask_until_heard(site, CallBody::used(account, key), delivery.left()).await?;
             if matches!(reply, Some(ReplyBody::Used(Some(_)))) {
                 return Ok(true);
             }

@@ -236,7 +236,7 @@ impl Client {
         if !self.directory.greeter.has_identity() {
             return Ok(true);
         }
-        let ask = move |_| CallBody::Used { account, key: Details::default(), or_waiting: false };
+        let ask = move |_| CallBody::used(account, Details::default());
         match self.ask(site, true, search_time(None, delivery), ask).await {
             Err(ClientError::Failed(_)) => Ok(false),
             result => result.map(|_| true),

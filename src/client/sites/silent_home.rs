@@ -42,7 +42,7 @@ impl Client {
 
         for account in leg.at_site_of(part).payers().collect::<Vec<_>>() {
             for key in [&reference, &call_key] {
-                let question = CallBody::Used { account, key: key.clone(), or_waiting: true };
+                let question = CallBody::Used { account, key: key.clone(), or_waiting: true, others: Vec::new() };
                 if !key.is_empty()
                     && !matches!(self.try_once(part.home(), until, question).await, Ok(ReplyBody::Unused {}))
                 {
@@ -69,13 +69,7 @@ impl Client {
         let key = &Details { reference: leg.details.reference.clone(), ..Details::default() };
         let has_reference = async |part: AccountId| {
             for payer in leg.payers().filter_map(|payer| payer.whole().at(part.home()).ok()) {
-                let reply = self
-                    .try_once(
-                        part.home(),
-                        until,
-                        CallBody::Used { account: payer, key: key.clone(), or_waiting: false },
-                    )
-                    .await;
+                let reply = self.try_once(part.home(), until, CallBody::used(payer, key.clone())).await;
                 if let Ok(ReplyBody::Used(Some(_))) = reply {
                     return Some(part);
                 }

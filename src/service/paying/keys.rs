@@ -18,11 +18,12 @@ use crate::ledger::{
     AccountOrder, Answer, Deadline, Described, Details, LEVEL_WITH_KEYS, LEVEL_WITH_METADATA, Leg, OrderKey, Past,
     ReferenceKind, Used,
 };
+use crate::service::callers::caller::Reads;
 use crate::service::reading::questions::Answerer;
 use crate::service::{Service, stopped};
 use crate::store::index::PastQuery;
 use crate::types::AccountId;
-use crate::wire::client::{Failure, FailureCode, ReplyBody};
+use crate::wire::client::{Failure, FailureCode, LIST_PAGE_MAX, ReplyBody};
 use crate::wire::shortcut::KeyQuestions;
 
 /// Time limit for the look-up of an opening or a change of state. A freeze is urgent.
@@ -152,12 +153,31 @@ impl Answerer {
     pub(in crate::service) async fn used(
         &self,
         account: AccountId,
-        key: Details,
+        key: &Details,
         or_waiting: bool,
     ) -> Result<ReplyBody, Failure> {
-        Ok(match self.service.find_use(&self.statements, account, key, or_waiting).await? {
+        Ok(match self.service.find_use(&self.statements, account, key.clone(), or_waiting).await? {
             None if or_waiting => ReplyBody::Unused {},
             used => ReplyBody::Used(used.map(|used| (used.id, used.amount))),
         })
+    }
+
+    /// Answers `Unused` if a key is new for all these accounts. Otherwise the client asks about each of them.
+    pub(in crate::service) async fn used_by_any(
+        &self,
+        accounts: &[AccountId],
+        key: &Details,
+        reads: &Reads,
+    ) -> Result<ReplyBody, Failure> {
+        if accounts.len() > LIST_PAGE_MAX || !accounts.iter().all(|account| reads.may_read(*account)) {
+            return Ok(ReplyBody::Used(None));
+        }
+
+        for &account in accounts {
+            if !matches!(self.used(account, key, false).await?, ReplyBody::Used(None)) {
+                return Ok(ReplyBody::Used(None));
+            }
+        }
+        Ok(ReplyBody::Unused {})
     }
 }

@@ -170,7 +170,10 @@ impl Answerer {
             }
             CallBody::TraceHold { id, in_chain, .. } => self.trace(id, TraceScope::Holds { in_chain }, reads).await,
             CallBody::Recall { ids } => self.service.recall(ids, reads).await,
-            CallBody::Used { account, key, or_waiting } => self.used(account, key, or_waiting).await,
+            CallBody::Used { account, key, others, .. } if !others.is_empty() => {
+                self.used_by_any(&[&[account], &others[..]].concat(), &key, reads).await
+            }
+            CallBody::Used { account, key, or_waiting, .. } => self.used(account, &key, or_waiting).await,
             ask @ (CallBody::Log { .. } | CallBody::Chain { .. } | CallBody::Genesis { .. }) => {
                 self.service.answer_if_readable(ask, client_version).await
             }

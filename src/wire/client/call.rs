@@ -340,6 +340,10 @@ pub enum CallBody {
         /// [`ReplyBody::Unused`](super::ReplyBody::Unused) for a new key.
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         or_waiting: bool,
+        /// More accounts to ask about. The node answers [`ReplyBody::Unused`](super::ReplyBody::Unused) if the key is new
+        /// for all. Any other answer says nothing about them.
+        #[serde(default, skip_serializing_if = "Vec::is_empty")]
+        others: Vec<AccountId>,
     },
     /// Asks how much the node's peers advance to an account. Answered by [`ReplyBody::Lenders`](super::ReplyBody::Lenders).
     Lenders {

@@ -45,7 +45,7 @@ pub enum ReplyBody {
     /// Answer to [`CallBody::Used`](super::CallBody::Used): the id and the amount of the entry. For the key of an order, the hash of its legs
     /// replaces the amount.
     Used(Option<(TransferId, Amount)>),
-    /// Answer to [`CallBody::Used`](super::CallBody::Used) with `or_waiting`: neither an entry nor a waiting order has the key.
+    /// Answer to [`CallBody::Used`](super::CallBody::Used) with `or_waiting` or `others`: the key is new.
     Unused {},
     /// Answer to [`CallBody::Unrefunded`](super::CallBody::Unrefunded): true for each payment that the client may read, and
     /// of which the node knows no refund.

@@ -72,7 +72,7 @@ fn asks() -> Vec<Example> {
         Unrefunded: "call.unrefunded" => CallBody::Unrefunded {
             payments: vec![Transfer(id('V'), account("A"), account("B"), Amount::new(60))],
         },
-        Used: "call.used" => CallBody::Used { account: account("A"), key: keyed(), or_waiting: false },
+        Used: "call.used" => CallBody::Used { account: account("A"), key: keyed(), or_waiting: false, others: Vec::new() },
         Lenders: "call.lenders" => CallBody::Lenders { account: account("x@A") },
         Cancel: "call.cancel" => CallBody::Cancel { id: id('V'), account: account("A") },
         Open: "call.open" => CallBody::Open {

@@ -6,6 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use futures_util::TryFutureExt as _;
 use futures_util::future::{join_all, try_join_all};
 use tokio::time::timeout;
 
@@ -14,7 +15,7 @@ use crate::client::{Client, ClientError, Delivery, Details, LegKind, OneLeg, Out
 use crate::ledger::details::keys::{OrderKind, short_hash};
 use crate::ledger::{Manner, OrderKey, Wait};
 use crate::types::{AccountId, AccountList, Amount, Hasher, NodeId};
-use crate::wire::client::CallBody;
+use crate::wire::client::{CallBody, ReplyBody};
 
 /// Number of questions with which the client finds out whether a site responds.
 const FIRST_QUESTIONS: usize = 32;
@@ -95,6 +96,11 @@ impl<'a> TwinMarks<'a> {
 /// Returns the positional legs that pay the same as another one, but have other marks. Swapping two such legs would not
 /// change the plain hash.
 fn distinct_twins(legs: &[OneLeg]) -> Vec<&OneLeg> {
+    // The fast path: the legs of most batches have no marks, or all the same.
+    if legs.iter().all(|leg| TwinMarks::of(leg) == TwinMarks::of(&legs[0])) {
+        return Vec::new();
+    }
+
     let mut by_terms: BTreeMap<_, Vec<&OneLeg>> = BTreeMap::new();
     for leg in legs.iter().filter(|leg| leg.position.is_some() && !leg.details.ends_hold()) {
         let sale = leg.lookup.as_ref().and_then(|lookup| lookup.payment.as_deref());
@@ -121,8 +127,11 @@ impl Client {
         keys.dedup();
 
         let mut by_site: BTreeMap<_, Vec<_>> = BTreeMap::new();
-        for part in assign_keys(legs, &keys) {
-            by_site.entry(part.home()).or_default().extend(keys.iter().map(|key| (part, *key)));
+        let parts = assign_keys(legs, &keys);
+        for key in &keys {
+            for part in &parts {
+                by_site.entry(part.home()).or_default().push((*part, *key));
+            }
         }
         let mut searches = Vec::new();
         for (site, questions) in by_site {
@@ -175,12 +184,13 @@ impl Client {
             let (chunk, later) = rest.split_at(rest.len().min(count));
 
             let mut asked = Vec::new();
-            for &(part, key) in chunk {
-                asked.push(self.find_recorded(part, key, patience, within));
+            for same_key in chunk.chunk_by(|one, next| one.1 == next.1) {
+                let parts = same_key.iter().map(|(part, _)| *part).collect();
+                asked.push(self.find_recorded(parts, same_key[0].1, patience, within));
             }
 
             let mut outage = None;
-            for answer in join_all(asked).await {
+            for answer in join_all(asked).await.into_iter().flatten() {
                 match answer {
                     Ok(used) => {
                         has_answered = true;
@@ -204,18 +214,35 @@ impl Client {
         Ok(uses)
     }
 
+    /// Asks parts of one site about a key, and returns the answers.
     async fn find_recorded(
         &self,
-        part: AccountId,
+        parts: Vec<AccountId>,
         key: OrderKey,
         patience: Duration,
         within: Duration,
-    ) -> Result<Option<OrderKey>, ClientError> {
-        let details = Details { order_key: Some(key), ..Details::default() };
-        let question = CallBody::Used { account: part, key: details, or_waiting: false };
+    ) -> Vec<Result<Option<OrderKey>, ClientError>> {
+        let ask = |account: AccountId, others: Vec<AccountId>| async move {
+            let details = Details { order_key: Some(key), ..Details::default() };
+            let question = CallBody::Used { account, key: details, or_waiting: false, others };
+            self.ask_until_indexed(account.home(), &question, patience, within).await
+        };
 
-        let reply = self.ask_until_indexed(part.home(), &question, patience, within).await?;
-        Ok(use_in(Some(reply)).map(|(_, hash)| OrderKey(key.0, hash.units())))
+        // The fast path: nearly all keys are new, which one call shows for all parts.
+        if parts.len() > 1 {
+            match ask(parts[0], parts[1..].to_vec()).await {
+                Ok(ReplyBody::Unused {}) => return vec![Ok(None)],
+                Ok(_) | Err(ClientError::Failed(_)) => {}
+                Err(error) => return vec![Err(error)],
+            }
+        }
+
+        let mut asked = Vec::new();
+        for part in parts {
+            let recorded = move |reply| use_in(Some(reply)).map(|(_, hash)| OrderKey(key.0, hash.units()));
+            asked.push(ask(part, Vec::new()).map_ok(recorded));
+        }
+        join_all(asked).await
     }
 
     /// Makes the first of these payments of 0 that is not refused. A silent site delays the batch only briefly.

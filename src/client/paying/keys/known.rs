@@ -59,11 +59,7 @@ impl Client {
 impl OneLeg {
     fn questions_about(&self, account: AccountId) -> Vec<CallBody> {
         match self.details.reference.as_deref() {
-            Some(text) => self
-                .uses_of_reference(text)
-                .into_iter()
-                .map(|key| CallBody::Used { account, key, or_waiting: false })
-                .collect(),
+            Some(text) => self.uses_of_reference(text).into_iter().map(|key| CallBody::used(account, key)).collect(),
             None => self.id.map(|id| CallBody::Recall { ids: vec![(id, account)] }).into_iter().collect(),
         }
     }
