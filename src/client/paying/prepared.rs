@@ -293,11 +293,11 @@ impl PreparedLegs<'_> {
             client.check_group(legs, delivery.left()).await.map_err(BatchObjection::Group)?;
         }
 
-        // The record comes first, so that no leg is paid without it if this process ends.
+        // The records come first, so that no leg is paid without them if this process ends.
         if let KeyClaim::Unrecorded(records) = &self.key_claim
             && delivery.intent == Intent::Pay
         {
-            Box::pin(client.store_key_record(records, delivery.left())).instrument(span.clone()).await;
+            Box::pin(client.store_key_records(records, delivery.left())).instrument(span.clone()).await;
         }
 
         span.record("id", legs.first().map(|first| field::display(first.id)));

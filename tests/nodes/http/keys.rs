@@ -232,6 +232,21 @@ async fn k4_both_keys_of_a_batch_count_even_if_only_one_row_is_paid() {
 }
 
 #[tokio::test]
+async fn k4_every_payer_of_a_batch_with_a_reference_has_its_header() {
+    let bank = bank().await;
+    let http = Http::of(&bank, "B").await;
+    let rows = [transfer("A", "B", 1), transfer("C", "nobody@A", 1), transfer("C", "B", 1), transfer("card@A", "B", 1)];
+    let batch = |reference: &str, rows: &[Value]| json!({ "reference": reference, "transfers": rows });
+    assert_eq!(post(&http, "/v1/batches", UUID, &batch("march", &rows)).await.0, 200);
+
+    for kept in [&rows[2..3], &rows[3..]] {
+        let records = paid_before_conflict(&http, UUID, &batch("april", kept)).await;
+        assert_eq!(records.len(), 3, "{records:?}");
+    }
+    assert_eq!(card(&http, "total").await, 99);
+}
+
+#[tokio::test]
 async fn k4_a_retry_may_change_the_fields_of_a_row_unless_they_tell_it_from_an_equal_one() {
     let bank = bank().await;
     let http = Http::of(&bank, "B").await;

@@ -44,6 +44,8 @@ enum Keying {
     /// The batch has a reference, and the HTTP library gives each request a new `Idempotency-Key`.
     ReferenceAndNewHeader,
     ReferenceAndSameHeader,
+    /// The program keeps its header, and makes up a reference whenever it edits the batch.
+    HeaderAndNewReference,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -111,6 +113,7 @@ struct Program<'a> {
     bank: Client,
     dice: Dice,
     rows_made: u64,
+    edits_made: u64,
     counts: Counts,
     /// All attempts, for the message of a failure.
     story: Vec<String>,
@@ -182,12 +185,14 @@ impl Program<'_> {
             json!({ "transfers": Vec::from_iter(batch.rows.iter().map(Row::body)), "together": batch.together });
         let header = match batch.keying {
             Keying::RustClient | Keying::Reference => None,
-            Keying::TextHeader | Keying::IdHeader => Some(batch.key.clone()),
+            Keying::TextHeader | Keying::IdHeader | Keying::HeaderAndNewReference => Some(batch.key.clone()),
             Keying::ReferenceAndNewHeader => Some(format!("request-{}", self.story.len())),
             Keying::ReferenceAndSameHeader => Some(format!("header-of-{}", batch.key)),
         };
-        if !matches!(batch.keying, Keying::TextHeader | Keying::IdHeader) {
-            body["reference"] = json!(batch.key);
+        match batch.keying {
+            Keying::TextHeader | Keying::IdHeader => {}
+            Keying::HeaderAndNewReference => body["reference"] = json!(format!("edit-{}", self.edits_made)),
+            _ => body["reference"] = json!(batch.key),
         }
 
         let headers = Vec::from_iter(header.map(|key| ("idempotency-key", key)));
@@ -218,9 +223,12 @@ impl Program<'_> {
             }
             accepted = (!is_conflict).then(|| batch.rows.clone());
 
+            let before = batch.rows.clone();
             for _ in 0..self.dice.below(3) {
                 self.edit(&mut batch);
             }
+            self.edits_made += u64::from(batch.rows != before);
+
             // The retry finds the key in a log, or in the chain.
             sleep(Duration::from_millis(self.dice.pick(&[0, 0, 3_000]))).await;
         }
@@ -260,10 +268,25 @@ async fn run(seed: u64) -> Counts {
         }
 
         let dice = Dice(world.entropy.split());
-        let mut program =
-            Program { world: &world, bank, dice, rows_made: 0, counts: Counts::default(), story: Vec::new() };
-        let keyings =
-            [RustClient, RustClient, Reference, TextHeader, IdHeader, ReferenceAndNewHeader, ReferenceAndSameHeader];
+        let mut program = Program {
+            world: &world,
+            bank,
+            dice,
+            rows_made: 0,
+            edits_made: 0,
+            counts: Counts::default(),
+            story: Vec::new(),
+        };
+        let keyings = [
+            RustClient,
+            RustClient,
+            Reference,
+            TextHeader,
+            IdHeader,
+            ReferenceAndNewHeader,
+            ReferenceAndSameHeader,
+            Keying::HeaderAndNewReference,
+        ];
         for (number, keying) in keyings.into_iter().enumerate() {
             let batch = program.new_batch(number, keying);
             program.try_batch(batch).await;

@@ -27,7 +27,8 @@ const QUESTIONS_AT_ONCE: usize = 512;
 pub(in crate::client) enum KeyClaim {
     /// No payer has used a key for other legs.
     Valid,
-    /// Like `Valid`, but the legs have no room for one of two keys. One of these payments of 0 must record that key.
+    /// Like `Valid`, but the legs have no room for one of two keys. Each payer must record it with one of these payments
+    /// of 0.
     Unrecorded(Vec<OneLeg>),
     /// A payer has used this key for other legs.
     Used(String),
@@ -150,17 +151,18 @@ impl Client {
 
         // The key that names the legs is reported first, because a search for it finds all of them.
         let is_misused = |key: &OrderKey| {
-            uses.iter().any(|&OrderKey(used, hash)| used == key.0 && hash != hashes.recorded && hash != hashes.plain)
+            uses.iter()
+                .any(|&(_, OrderKey(used, hash))| used == key.0 && hash != hashes.recorded && hash != hashes.plain)
         };
         match (keys.iter().rposition(is_misused), &keys[..], texts) {
             (Some(position), ..) => KeyClaim::Used(texts[position].clone()),
-            (None, [other, _], [_, name]) if uses.is_empty() => KeyClaim::Unrecorded(key_records(legs, *other, name)),
+            (None, [other, _], [_, name]) => KeyClaim::Unrecorded(key_records(legs, *other, name, &uses)),
             (None, ..) => KeyClaim::Valid,
         }
     }
 
-    /// Returns the keys that parts at a site have recorded, each with its hash of the legs. A silent site has none, so that
-    /// a till works offline.
+    /// Returns the parts at a site that have recorded a key, each with that key and its hash of the legs. A silent site
+    /// has none, so that a till works offline.
     ///
     /// # Errors
     /// The site's index has not caught up in time, or the site has answered only some of the questions.
@@ -169,7 +171,7 @@ impl Client {
         site: NodeId,
         questions: Vec<(AccountId, OrderKey)>,
         delivery: Delivery,
-    ) -> Result<Vec<OrderKey>, ClientError> {
+    ) -> Result<Vec<(AccountId, OrderKey)>, ClientError> {
         let mut uses = Vec::new();
         let mut has_answered = false;
 
@@ -221,7 +223,7 @@ impl Client {
         key: OrderKey,
         patience: Duration,
         within: Duration,
-    ) -> Vec<Result<Option<OrderKey>, ClientError>> {
+    ) -> Vec<Result<Option<(AccountId, OrderKey)>, ClientError>> {
         let ask = |account: AccountId, others: Vec<AccountId>| async move {
             let details = Details { order_key: Some(key), ..Details::default() };
             let question = CallBody::Used { account, key: details, or_waiting: false, others };
@@ -239,27 +241,37 @@ impl Client {
 
         let mut asked = Vec::new();
         for part in parts {
-            let recorded = move |reply| use_in(Some(reply)).map(|(_, hash)| OrderKey(key.0, hash.units()));
+            let recorded = move |reply| use_in(Some(reply)).map(|(_, hash)| (part, OrderKey(key.0, hash.units())));
             asked.push(ask(part, Vec::new()).map_ok(recorded));
         }
         join_all(asked).await
     }
 
-    /// Makes the first of these payments of 0 that is not refused. A silent site delays the batch only briefly.
-    pub(in crate::client) async fn store_key_record(&self, records: &[OneLeg], within: Duration) {
+    /// Makes, for each payer, the first of these payments of 0 that is not refused. A silent site delays the batch only
+    /// briefly.
+    pub(in crate::client) async fn store_key_records(&self, records: &[OneLeg], within: Duration) {
         let patience = self.patience(within);
         let delivery = Delivery::new(Wait::Local, patience);
+        let mut left: Vec<_> =
+            records.iter().filter_map(|leg| leg.check(|payer| self.new_id_for(payer)).ok()).collect();
 
-        let try_each = async {
-            for record in records {
-                let Ok(leg) = record.check(|payer| self.new_id_for(payer)) else { continue };
-                let results = self.dispatch(std::slice::from_ref(&leg), delivery).await;
-                if matches!(&results[..], [Ok(receipt)] if !matches!(receipt.outcome, Outcome::Refused(_))) {
+        let try_in_rounds = async {
+            for _ in 0..RECORDING_LEGS {
+                let mut lacking = BTreeSet::new();
+                let round: Vec<_> = left.extract_if(.., |leg| lacking.insert(leg.from)).collect();
+                if round.is_empty() {
                     break;
                 }
+
+                for (leg, result) in round.iter().zip(self.dispatch(&round, delivery).await) {
+                    if result.is_ok_and(|receipt| !matches!(receipt.outcome, Outcome::Refused(_))) {
+                        lacking.remove(&leg.from);
+                    }
+                }
+                left.retain(|leg| lacking.contains(&leg.from));
             }
         };
-        drop(timeout(patience, Box::pin(try_each)).await);
+        drop(timeout(patience, Box::pin(try_in_rounds)).await);
     }
 }
 
@@ -279,19 +291,22 @@ fn assign_keys(legs: &mut [OneLeg], keys: &[OrderKey]) -> BTreeSet<AccountId> {
     parts
 }
 
-/// Returns a payment of 0 with `key` for each of the first positional legs. Its reference shows the `name` of the batch to
-/// whoever searches for that key.
-fn key_records(legs: &[OneLeg], key: OrderKey, name: &str) -> Vec<OneLeg> {
+/// Returns a payment of 0 with `key` for each payer of each positional leg, unless `uses` shows that the payer has that key.
+/// Its reference shows the `name` of the batch to whoever searches for the key.
+fn key_records(legs: &[OneLeg], key: OrderKey, name: &str, uses: &[(AccountId, OrderKey)]) -> Vec<OneLeg> {
     let reference = reference_for(name, &format!("key-{:016x}", key.0));
     let details = Details { reference: Some(reference.into()), order_key: Some(key), ..Details::default() };
-    let record = |leg: &OneLeg| OneLeg {
-        kind: LegKind::Record,
-        site: leg.site,
-        manner: Manner { pays_part: false, ..leg.manner },
-        details: details.clone(),
-        ..OneLeg::new(leg.from.first().into(), leg.to.first().into(), Amount::ZERO)
-    };
+    let recorded: BTreeSet<_> = uses.iter().filter(|(_, used)| used.0 == key.0).map(|(part, _)| part.whole()).collect();
 
-    let positional = legs.iter().filter(|leg| leg.position.is_some() && leg.can_record_key());
-    positional.take(RECORDING_LEGS).map(record).collect()
+    let mut records = Vec::new();
+    for leg in legs.iter().filter(|leg| leg.position.is_some() && leg.can_record_key()) {
+        records.extend(leg.from.iter().filter(|payer| !recorded.contains(&payer.whole())).map(|payer| OneLeg {
+            kind: LegKind::Record,
+            site: leg.site,
+            manner: Manner { pays_part: false, ..leg.manner },
+            details: details.clone(),
+            ..OneLeg::new(payer.into(), leg.to.first().into(), Amount::ZERO)
+        }));
+    }
+    records
 }
