@@ -8,7 +8,7 @@
 
 use crate::actors::index::Statements;
 use crate::actors::message::{ReadPredecessors, Recall};
-use crate::ledger::{Deadline, Described, Found, Leg, Order, Predecessor, Request, Verdict};
+use crate::ledger::{Deadline, Described, Details, Found, Leg, Order, Predecessor, Request, Used, Verdict};
 use crate::service::reading::questions::Answerer;
 use crate::service::{Service, stopped};
 use crate::store::index::Question;
@@ -90,8 +90,7 @@ impl Service {
     /// Gives each leg that repeats a payment of a replaced card its first form.
     pub(super) async fn add_first_attempts(&self, index: &Statements, legs: &mut [Leg]) -> Result<(), Failure> {
         for leg in legs.iter_mut().filter(|leg| self.names_successor(leg.shares().map(|share| &share.request))) {
-            let Some(mut first) = self.first_attempt(index, leg).await? else { continue };
-            self.look_up_past(index, std::slice::from_mut(&mut first), None).await?;
+            let Some(first) = self.first_attempt(index, leg).await? else { continue };
             leg.first_attempt = Some(first.into());
         }
         Ok(())
@@ -100,9 +99,11 @@ impl Service {
     /// Returns the leg with the replaced cards that have paid or received its id or its reference, if there are any.
     async fn first_attempt(&self, index: &Statements, leg: &Leg) -> Result<Option<Leg>, Failure> {
         let mut first = Leg { first_attempt: None, ..leg.clone() };
+        let settled = self.settled_under_id(index, leg).await?;
+
         let mut has_old_card = false;
         for payer in leg.payers() {
-            let Some((paid_by, paid_to)) = self.earlier_accounts(index, leg, payer).await? else { continue };
+            let Some((paid_by, paid_to)) = self.earlier_accounts(index, leg, payer, &settled).await? else { continue };
             let named = payer.request.from;
             let is_old_payer = paid_by.whole() != named.whole();
 
@@ -117,7 +118,49 @@ impl Service {
                 }
             }
         }
-        Ok(has_old_card.then_some(first))
+        if !has_old_card {
+            return Ok(None);
+        }
+
+        self.look_up_past(index, std::slice::from_mut(&mut first), None).await?;
+        for Described { request, past, .. } in first.parts_mut() {
+            past.used = past.used.or_else(|| entry_of(&settled, request.from));
+        }
+        Ok(Some(first))
+    }
+
+    /// Returns the settled entries that have the id of a payment without a reference, and its accounts or their
+    /// predecessors. No memory may have that id: the old card's site forgets it, and another site has never seen it.
+    async fn settled_under_id(&self, index: &Statements, leg: &Leg) -> Result<Vec<Used>, Failure> {
+        let Described { request: Request { id, from, to, amount, .. }, ref details, .. } = leg.payment;
+        if details.reference.is_some() || details.is_hold(amount) || index.is_err() {
+            return Ok(Vec::new());
+        }
+
+        let payers = self.with_predecessors(leg.payers().map(|part| part.request.from).collect()).await?;
+        let payees = self.with_predecessors(vec![to]).await?;
+        let question = |reply_to| Question::Payment { id, payers, payees: payees.clone(), reply_to };
+        let durable = self.account(from).await?.height;
+        let Some(height) = self.ask_for_order(index, question, Some(durable)).await? else { return Ok(Vec::new()) };
+
+        let mut uses = Vec::new();
+        for block in self.blocks(height, height).await? {
+            for (entry, _, details) in block.entries().filter(|(entry, ..)| entry.operation.id == id) {
+                let used = Used::new(entry.seq, &entry.operation, details.unwrap_or(&Details::default()));
+                uses.extend(payees.contains(&used.to.whole()).then_some(Used { height: Some(height), ..used }));
+            }
+        }
+        Ok(uses)
+    }
+
+    /// Returns the accounts that these parts belong to, and their predecessors.
+    async fn with_predecessors(&self, parts: Vec<AccountId>) -> Result<Vec<AccountId>, Failure> {
+        let mut cards = Vec::new();
+        for part in parts {
+            cards.push(part.whole());
+            cards.extend(self.predecessors(part).await?.iter().map(|one| one.old));
+        }
+        Ok(cards)
     }
 
     /// Returns the payer and the payee of the entry for which a payer, or else one of its predecessors, has used the id
@@ -127,6 +170,7 @@ impl Service {
         index: &Statements,
         leg: &Leg,
         Described { request, details, .. }: &Described,
+        settled: &[Used],
     ) -> Result<Option<(AccountId, AccountId)>, Failure> {
         let mut payers = vec![request.from];
         payers.extend(
@@ -145,6 +189,7 @@ impl Service {
             if accounts.is_none() && details.reference.is_some() {
                 accounts = self.find_use(index, payer, key.clone(), false).await?.map(|used| (used.from, used.to));
             }
+            accounts = accounts.or_else(|| entry_of(settled, payer).map(|used| (used.from, used.to)));
 
             // A merged card may have used the same reference, and must not hide the lost card.
             if accounts.is_some() && (payer == request.from || self.has_taken_place(index, payer, request.from).await?)
@@ -191,6 +236,11 @@ impl Answerer {
         }
         Ok(ReplyBody::Accounts(AccountsPage { replaced, ..AccountsPage::default() }))
     }
+}
+
+/// Returns the entry of a payer, at whichever site.
+fn entry_of(entries: &[Used], payer: AccountId) -> Option<Used> {
+    entries.iter().find(|used| used.from.whole() == payer.whole()).copied()
 }
 
 /// Lists `old` just before `new` among the payers of a leg, unless it is listed already.

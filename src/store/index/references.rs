@@ -107,6 +107,7 @@ struct DetailedPayment {
 #[derive(Clone, Copy)]
 struct PayerEntry {
     amount: Amount,
+    height: Height,
     pack_mark: Option<PackMark>,
 }
 
@@ -236,6 +237,22 @@ impl ChainIndex {
         Ok(sum(self.entries_of_payer(payer, account, id)?.iter().map(|entry| entry.amount)))
     }
 
+    /// Returns the height of a block in which one of the payers has paid one of the payees under this id, at any site.
+    pub(super) fn height_of_payment(
+        &self,
+        id: TransferId,
+        payers: &[AccountId],
+        payees: &[AccountId],
+    ) -> io::Result<Option<Height>> {
+        for payee in payees.iter().flat_map(|payee| self.parts_of(*payee)) {
+            if let Some((_, entry)) = self.payers_of(payee, id)?.iter().find(|(part, _)| payers.contains(&part.whole()))
+            {
+                return Ok(Some(entry.height));
+            }
+        }
+        Ok(None)
+    }
+
     /// Returns the entries with which the parts of `payer` have paid an account under this id.
     fn entries_of_payer(&self, payer: AccountId, account: AccountId, id: TransferId) -> io::Result<Vec<PayerEntry>> {
         let own =
@@ -268,14 +285,15 @@ impl ChainIndex {
         let _ = self.keys.search(SearchKey::Payment(payee, id).hash(), u64::MAX, &mut |position| {
             let rows = self.read_entry(position, false)?;
             let details = rows.details_with_row().map(|(row, _)| row);
-            if let Row::Transfer { id: found, amount, sides: [debit, credit], .. } = rows.entry()
+            if let Row::Transfer { id: found, height, amount, sides: [debit, credit], .. } = rows.entry()
                 && (found, credit.account) == (id, payee)
                 && amount > Amount::ZERO
                 && let Some((part, _)) = self.accounts.nth(debit.account as usize)
                 // Advances and repayments cannot be refunded (A6).
                 && !details.is_some_and(|row| row.kind().changes_debt())
             {
-                by_part.entry(part).or_insert(PayerEntry { amount, pack_mark: details.and_then(|row| row.pack_mark) });
+                let pack_mark = details.and_then(|row| row.pack_mark);
+                by_part.entry(part).or_insert(PayerEntry { amount, height, pack_mark });
             }
             Ok(ControlFlow::Continue(()))
         })?;

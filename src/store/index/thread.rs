@@ -65,6 +65,13 @@ pub(crate) enum Question {
         new: AccountId,
         reply_to: oneshot::Sender<Result<bool, Failure>>,
     },
+    /// The height at which one of the payers has paid one of the payees under this id.
+    Payment {
+        id: TransferId,
+        payers: Vec<AccountId>,
+        payees: Vec<AccountId>,
+        reply_to: oneshot::Sender<Result<Option<Height>, Failure>>,
+    },
     Charge(EndedHold, oneshot::Sender<Result<HoldRows, Failure>>),
     /// The sum of the refunds of each entry.
     Refunded(Vec<RepeatedEntry>, oneshot::Sender<Result<Vec<Amount>, Failure>>),
@@ -218,6 +225,9 @@ impl Worker {
                 self.reply(reply_to, |index| queries.iter().map(|one| index.find_payers(one, &unsettled)).collect())
             }
             Question::Merger { old, new, reply_to } => self.reply(reply_to, |index| index.is_merger(old, new)),
+            Question::Payment { id, payers, payees, reply_to } => {
+                self.reply(reply_to, |index| index.height_of_payment(id, &payers, &payees))
+            }
             Question::Charge(hold, reply_to) => self.reply(reply_to, |index| index.find_charge(&hold)),
             Question::Refunded(entries, reply_to) => {
                 self.reply(reply_to, |index| entries.iter().map(|one| index.refunded_of(one)).collect())

@@ -63,6 +63,21 @@ async fn c12_a_retry_with_a_blank_new_card_finds_what_the_old_one_has_paid_or_re
 }
 
 #[tokio::test]
+async fn c12_a_retry_without_a_reference_is_found_by_a_site_that_does_not_remember_its_id() {
+    let bank = bank().await;
+    let id = ends(&bank, 0, "transfer old@A sales@A 7 --wait settled").await["id"].take();
+    let id = id.as_str().unwrap();
+    ends(&bank, 0, "replace old@A new@B").await;
+
+    let again = ends(&bank, 0, &format!("transfer new@B sales@A 7 --id {id}")).await;
+    assert_eq!((&again["paid_before"], &again["origin"]), (&json!(id), &json!("A")), "{again}");
+    expect(&bank, "conflict", "transfers", json!({ "from": "new@B", "to": "sales@A", "amount": 8, "id": id })).await;
+
+    ends(&bank, 0, "transfer new@B sales@A 7").await;
+    until_totals(&bank, &[("new@B", 36)]).await;
+}
+
+#[tokio::test]
 async fn c13_a_hold_of_the_old_card_counts_for_the_new_one_which_alone_can_raise_it() {
     let bank = bank().await;
     let hold = ends(&bank, 0, "hold old@A sales@C 30 --at C --wait settled").await["id"].take();

@@ -296,7 +296,8 @@ impl References {
     /// # Errors
     /// The answer to the client if the index is too far behind to tell.
     pub(super) fn earlier_use(&self, local: &LocalBank, described: &Described) -> Result<Option<Used>, Answer> {
-        let Some(reference) = described.reference_key() else { return Ok(None) };
+        // Without a reference, only the id of a replaced card's payment can have been found (C12).
+        let Some(reference) = described.reference_key() else { return Ok(described.past.used) };
         self.find_used(&local.bank, described.request.from, &reference, &described.past)
     }
 
