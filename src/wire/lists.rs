@@ -23,6 +23,15 @@ const LIST_PAGE_DEFAULT: u64 = 100;
 /// Maximum number of [`PaymentsQuery::accounts`].
 pub(crate) const QUERY_ACCOUNTS_MAX: usize = 64;
 
+/// A card whose place another one has taken, directly or through further cards (C12).
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct ReplacedCard {
+    pub(crate) old: AccountId,
+    pub(crate) new: AccountId,
+    /// The time at which `old` was replaced, or `u64::MAX` until that is settled.
+    pub(crate) time_ms: u64,
+}
+
 /// A query for accounts. The default is the first page of all accounts.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
@@ -89,9 +98,9 @@ pub struct AccountsPage {
     pub accounts: Vec<ListedAccount>,
     /// Account after which the next page begins; `None` on the last page.
     pub next: Option<AccountId>,
-    /// The answer to `AccountsQuery::replaced_by`: each replaced card, and its successor.
+    /// The answer to `AccountsQuery::replaced_by`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub(crate) replaced: Vec<(AccountId, AccountId)>,
+    pub(crate) replaced: Vec<ReplacedCard>,
     /// The reasons why entries may be missing. `None` if there is none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub gaps: Option<Gaps>,

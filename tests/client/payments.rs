@@ -212,6 +212,7 @@ async fn send_with_used_key(mut failures: usize, deadline: Duration) -> Result<C
             vec![Act::Send(ReplyBody::Failed(Failure::index_is("being built, and is at height 3 of 9000.")))]
         }
         CallBody::Used { .. } => vec![Act::Send(ReplyBody::Used(Some((ID.parse().unwrap(), Amount::new(1)))))],
+        CallBody::Accounts(_) => vec![Act::Send(ReplyBody::Accounts(paxos_banking::client::AccountsPage::default()))],
         _ => panic!("{call:?} was sent"),
     });
     send_with_key(&home, deadline).await

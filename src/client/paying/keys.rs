@@ -3,6 +3,7 @@
 
 mod batch;
 mod known;
+mod lost_cards;
 mod single;
 
 use std::collections::BTreeSet;
@@ -14,7 +15,7 @@ use futures_util::TryFutureExt as _;
 use futures_util::future::{Either, join_all, select};
 use tokio::time::{Instant, sleep_until, timeout};
 
-pub(in crate::client) use self::batch::{BatchHashes, KeyClaim};
+pub(in crate::client) use self::batch::KeyClaim;
 use crate::client::{Client, ClientError, Details, NodeError, OneLeg, OrderError, moment_after};
 use crate::ledger::Price;
 use crate::ledger::details::canonical;

@@ -13,7 +13,7 @@ use crate::wire::client::{
     AccountsPage, AccountsQuery, CallBody, Failure, FailureCode, LIST_PAGE_MAX, ListedAccount, PaymentCursor,
     PaymentsPage, PaymentsQuery, ReplyBody,
 };
-use crate::wire::lists::page_len;
+use crate::wire::lists::{ReplacedCard, page_len};
 
 /// Maximum number of pages that are searched for one page of accounts with conditions.
 const SEARCHED_PAGES_MAX: usize = 20;
@@ -83,13 +83,13 @@ impl Client {
         }
     }
 
-    /// Returns the cards whose place these accounts have taken, each with its successor. Prefers to ask `site`.
+    /// Returns the cards whose place these accounts have taken. Prefers to ask `site`.
     pub(crate) async fn replaced_cards(
         &self,
         site: Option<NodeId>,
         accounts: Vec<AccountId>,
         within: Duration,
-    ) -> Result<Vec<(AccountId, AccountId)>, ClientError> {
+    ) -> Result<Vec<ReplacedCard>, ClientError> {
         // A node of release 0.18.0 ignores the condition, and lists one account.
         let query = AccountsQuery { replaced_by: accounts, count: 1, ..AccountsQuery::default() };
         match self.ask(site, true, within, |_| CallBody::Accounts(query.clone())).await? {

@@ -28,7 +28,7 @@ use futures_util::stream::iter;
 
 pub(crate) use self::refund_plan::Planned;
 pub(crate) use self::till::Till;
-use super::keys::{BatchHashes, KeyClaim};
+use super::keys::KeyClaim;
 use super::{Client, ClientError, Delivery, OneLeg, OrderError};
 use crate::types::{AccountId, AccountList, Amount, ListError, NameError, NodeId, ShortList, ShortName};
 
@@ -173,7 +173,7 @@ impl Client {
             }
 
             // The keys count for the legs as they were sent, because a retry may find more than the first try.
-            let hashes = (!keys.is_empty()).then(|| BatchHashes::of(legs));
+            let as_sent = (!keys.is_empty() && legs.iter().any(|leg| leg.lookup.is_some())).then(|| legs.to_vec());
             let till = till.ok().flatten();
             let mut lookups = Vec::new();
             for leg in legs.iter_mut().filter(|leg| leg.lookup.is_some() && leg.fault.is_none()) {
@@ -182,9 +182,9 @@ impl Client {
             iter(lookups).buffered(LEGS_AT_ONCE).count().await;
 
             // Only now is the payer of each refund known.
-            match hashes {
-                Some(hashes) => self.claim_batch_keys(keys, hashes, legs, delivery).await,
-                None => KeyClaim::Valid,
+            match keys {
+                [] => KeyClaim::Valid,
+                _ => self.claim_batch_keys(keys, as_sent.as_deref(), legs, delivery).await,
             }
         })
     }

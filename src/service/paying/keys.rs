@@ -37,7 +37,7 @@ impl Service {
     /// asks them itself, and decides what the answers mean.
     pub(super) async fn check_key_is_new(&self, index: &Statements, questions: &KeyQuestions) -> Result<(), Failure> {
         let is_new =
-            async |(part, key): (AccountId, &Details)| match self.find_use(index, part, key.clone(), false).await {
+            async |(part, key): (AccountId, &Details)| match self.find_use_of_card(index, part, key, false).await {
                 Ok(None) => true,
                 // The client may repeat a call whose first copy has recorded the key, with the same hash of the legs.
                 Ok(Some(used)) => key.order_key.is_some_and(|OrderKey(_, legs)| legs == used.amount.units()),
@@ -48,6 +48,22 @@ impl Service {
         match timeout(KEY_QUESTIONS_WITHIN, join_all(pairs.map(is_new).collect::<Vec<_>>())).await {
             Ok(answers) if !answers.contains(&false) => Ok(()),
             _ => Err(KeyQuestions::failure()),
+        }
+    }
+
+    /// Like [`Service::find_use`], but a new card also has the call keys of the cards whose place it has taken (C12).
+    async fn find_use_of_card(
+        &self,
+        index: &Statements,
+        part: AccountId,
+        key: &Details,
+        or_waiting: bool,
+    ) -> Result<Option<Used>, Failure> {
+        match self.find_use(index, part, key.clone(), or_waiting).await? {
+            None if key.order_key.is_some() && self.ports.facts().has_successor_among([&part]) => {
+                Box::pin(self.find_earlier_use(index, part, key)).await
+            }
+            used => Ok(used),
         }
     }
 
@@ -156,7 +172,7 @@ impl Answerer {
         key: &Details,
         or_waiting: bool,
     ) -> Result<ReplyBody, Failure> {
-        Ok(match self.service.find_use(&self.statements, account, key.clone(), or_waiting).await? {
+        Ok(match self.service.find_use_of_card(&self.statements, account, key, or_waiting).await? {
             None if or_waiting => ReplyBody::Unused {},
             used => ReplyBody::Used(used.map(|used| (used.id, used.amount))),
         })

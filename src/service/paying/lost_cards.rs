@@ -14,6 +14,7 @@ use crate::service::{Service, stopped};
 use crate::store::index::Question;
 use crate::types::{AccountId, Amount, PAYERS_MAX, TransferId};
 use crate::wire::client::{AccountsPage, Failure, LIST_PAGE_MAX, ReplyBody};
+use crate::wire::lists::ReplacedCard;
 
 impl Service {
     /// Returns true if one of these requests names an account that may have replaced another.
@@ -200,37 +201,71 @@ impl Service {
         Ok(None)
     }
 
-    /// Returns true if only blank cards lead from `old` to `card`. After a merger, the two may be different customers
-    /// who owe the same fee.
+    /// Returns the entry for which a predecessor whose place `part` has taken has used a key.
+    pub(super) async fn find_earlier_use(
+        &self,
+        index: &Statements,
+        part: AccountId,
+        key: &Details,
+    ) -> Result<Option<Used>, Failure> {
+        for Predecessor { old, .. } in self.predecessors(part).await? {
+            let Ok(old) = old.at(part.home()) else { continue };
+            let used = self.find_use(index, old, key.clone(), false).await?;
+            if used.is_some() && self.has_taken_place(index, old, part).await? {
+                return Ok(used);
+            }
+        }
+        Ok(None)
+    }
+
+    /// Returns true if only blank cards lead from `old` to `card`.
     async fn has_taken_place(&self, index: &Statements, old: AccountId, card: AccountId) -> Result<bool, Failure> {
         if old.whole() == card.whole() {
             return Ok(false);
         }
 
-        let predecessors = self.predecessors(card).await?;
-        let mut last = old.whole();
-        while let Some(&Predecessor { old, new, is_merged_in_log, .. }) =
-            predecessors.iter().find(|one| one.old == last)
+        let successors = self.blank_successors(index, old, &self.predecessors(card).await?).await?;
+        Ok(successors.iter().any(|step| step.new == card.whole()))
+    }
+
+    /// Follows the replacements in `lineage` from `card` on, as long as each new card was blank. After a merger, two cards
+    /// may be different customers who owe the same fee.
+    async fn blank_successors(
+        &self,
+        index: &Statements,
+        card: AccountId,
+        lineage: &[Predecessor],
+    ) -> Result<Vec<ReplacedCard>, Failure> {
+        let mut steps = Vec::new();
+        let mut last = card.whole();
+        while let Some(&Predecessor { old, new, is_merged_in_log: false, .. }) =
+            lineage.iter().find(|one| one.old == last)
         {
-            let question = |reply_to| Question::Merger { old, new, reply_to };
+            let question = |reply_to| Question::BlankReplacement { old, new, reply_to };
             let height = self.account(new).await?.height;
-            if is_merged_in_log || index.is_ok() && self.ask_for_order(index, question, Some(height)).await? {
-                return Ok(false);
-            }
+            let time_ms =
+                if index.is_ok() { self.ask_for_order(index, question, Some(height)).await? } else { Some(0) };
+            let Some(time_ms) = time_ms else { break };
+
+            steps.push(ReplacedCard { old, new, time_ms });
             last = new;
         }
-        Ok(last == card.whole())
+        Ok(steps)
     }
 }
 
 impl Answerer {
-    /// Returns the cards whose place these accounts have taken, each with its successor.
+    /// Returns the cards whose place these accounts have taken.
     pub(in crate::service) async fn replaced_cards(&self, accounts: &[AccountId]) -> Result<ReplyBody, Failure> {
         let mut replaced = Vec::new();
-        for &new in accounts.iter().take(LIST_PAGE_MAX) {
-            for Predecessor { old, .. } in self.service.predecessors(new).await? {
-                if self.service.has_taken_place(&self.statements, old, new).await? {
-                    replaced.push((old, new));
+        for &card in accounts.iter().take(LIST_PAGE_MAX) {
+            let lineage = self.service.predecessors(card).await?;
+            for &Predecessor { old, .. } in &lineage {
+                let steps = self.service.blank_successors(&self.statements, old, &lineage).await?;
+                if let Some(&first) = steps.first()
+                    && steps.iter().any(|step| step.new == card)
+                {
+                    replaced.push(ReplacedCard { new: card, ..first });
                 }
             }
         }

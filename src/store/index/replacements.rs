@@ -45,8 +45,9 @@ impl Replacements {
 }
 
 impl ChainIndex {
-    /// Returns true if `new` has had money, or has replaced another card, before it replaced `old` (C12).
-    pub(super) fn is_merger(&self, old: AccountId, new: AccountId) -> io::Result<bool> {
+    /// Returns the time at which `new` has replaced `old`, which is `u64::MAX` until that is settled. Returns `None` for a
+    /// merger: `new` has had money, or has replaced another card, before (C12).
+    pub(super) fn blank_replacement_ms(&self, old: AccountId, new: AccountId) -> io::Result<Option<u64>> {
         let newest = self.parts_of(new).into_iter().filter_map(|part| self.newest_of(part)).collect();
 
         // The position and the time of the replacement, and of the other entries that count.
@@ -68,6 +69,7 @@ impl ChainIndex {
 
         // The replacement by an offline site is settled after the payments that other sites have made since.
         let (position, time_ms) = replacements.into_iter().min().unwrap_or((u64::MAX, u64::MAX));
-        Ok(uses.iter().any(|(used_at, used_ms)| *used_at < position && *used_ms <= time_ms))
+        let is_merger = uses.iter().any(|(used_at, used_ms)| *used_at < position && *used_ms <= time_ms);
+        Ok((!is_merger).then_some(time_ms))
     }
 }

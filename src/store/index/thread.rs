@@ -59,11 +59,11 @@ pub(crate) enum Question {
     Past(Vec<PastQuery>, oneshot::Sender<Result<Vec<Past>, Failure>>),
     /// The possible payers for each refund, given the replacements that no block has yet.
     Payers(Vec<SaleQuery>, Replacements, oneshot::Sender<Result<Vec<Vec<PossiblePayer>>, Failure>>),
-    /// True if `new` was in use before it replaced `old`.
-    Merger {
+    /// The time at which `new` has replaced `old`, unless it was in use before.
+    BlankReplacement {
         old: AccountId,
         new: AccountId,
-        reply_to: oneshot::Sender<Result<bool, Failure>>,
+        reply_to: oneshot::Sender<Result<Option<u64>, Failure>>,
     },
     /// The height at which one of the payers has paid one of the payees under this id.
     Payment {
@@ -224,7 +224,9 @@ impl Worker {
             Question::Payers(queries, unsettled, reply_to) => {
                 self.reply(reply_to, |index| queries.iter().map(|one| index.find_payers(one, &unsettled)).collect())
             }
-            Question::Merger { old, new, reply_to } => self.reply(reply_to, |index| index.is_merger(old, new)),
+            Question::BlankReplacement { old, new, reply_to } => {
+                self.reply(reply_to, |index| index.blank_replacement_ms(old, new))
+            }
             Question::Payment { id, payers, payees, reply_to } => {
                 self.reply(reply_to, |index| index.height_of_payment(id, &payers, &payees))
             }
@@ -424,7 +426,8 @@ impl Question {
             Self::Statement(statement) => statement.fail(failure),
             Self::Past(_, reply_to) => drop(reply_to.send(Err(failure))),
             Self::Payers(.., reply_to) => drop(reply_to.send(Err(failure))),
-            Self::Merger { reply_to, .. } => drop(reply_to.send(Err(failure))),
+            Self::BlankReplacement { reply_to, .. } => drop(reply_to.send(Err(failure))),
+            Self::Payment { reply_to, .. } => drop(reply_to.send(Err(failure))),
             Self::Charge(_, reply_to) => drop(reply_to.send(Err(failure))),
             Self::Refunded(_, reply_to) => drop(reply_to.send(Err(failure))),
             Self::Referred(.., reply_to) => drop(reply_to.send(Err(failure))),
@@ -442,7 +445,8 @@ impl Question {
             Self::Statement(Statement { reply_to, .. }) => reply_to.is_closed(),
             Self::Past(_, reply_to) => reply_to.is_closed(),
             Self::Payers(.., reply_to) => reply_to.is_closed(),
-            Self::Merger { reply_to, .. } => reply_to.is_closed(),
+            Self::BlankReplacement { reply_to, .. } => reply_to.is_closed(),
+            Self::Payment { reply_to, .. } => reply_to.is_closed(),
             Self::Charge(_, reply_to) => reply_to.is_closed(),
             Self::Refunded(_, reply_to) => reply_to.is_closed(),
             Self::Referred(.., reply_to) => reply_to.is_closed(),
@@ -468,7 +472,8 @@ impl Question {
             | Self::Refunded(..)
             | Self::Refunds(..)
             | Self::HaveRefunds(..)
-            | Self::Merger { .. }
+            | Self::BlankReplacement { .. }
+            | Self::Payment { .. }
             | Self::Scan(..) => Height(0),
         }
     }

@@ -78,6 +78,45 @@ async fn c12_a_retry_without_a_reference_is_found_by_a_site_that_does_not_rememb
 }
 
 #[tokio::test]
+async fn c12_a_key_is_valid_for_the_same_payments_with_a_new_card_and_for_no_others() {
+    let bank = bank().await;
+    let http = Http::of(&bank, "C").await;
+    let post = async |route: &str, key: &str, body: Value| {
+        let path = format!("/v1/{route}?wait=settled");
+        http.post_with(&path, &body, &[&format!("Idempotency-Key: {key}")]).await
+    };
+    let batch = |rows: &[(&str, &str)]| {
+        let rows = rows.iter().map(|(from, to)| json!({ "from": from, "to": to, "amount": 2 }));
+        json!({ "transfers": Vec::from_iter(rows) })
+    };
+    let orders = |card: &str| {
+        [
+            ("batches", "fees".to_owned(), batch(&[(card, "nobody@A"), (card, "sales@A")])),
+            ("batches", "wages".to_owned(), batch(&[("A", "bob@A"), ("A", card)])),
+            ("transfers", "sale".to_owned(), transfer(card, "sales@A", 5, "order")),
+            ("transfers", "load".to_owned(), transfer("A", card, 1, "bonus")),
+        ]
+    };
+    for (route, key, body) in orders("old@A") {
+        assert_eq!(post(route, &key, body).await.0, 200, "{key}");
+    }
+    let by_ids = bank.client().new_id().to_string();
+    assert_eq!(post("batches", &by_ids, batch(&[("old@A", "sales@A")])).await.0, 200);
+    ends(&bank, 0, "replace old@A new@B").await;
+
+    let with_ids = ("batches", by_ids, batch(&[("new@B", "sales@A")]));
+    for (route, key, body) in orders("new@B").into_iter().chain([with_ids]) {
+        let (status, answer) = post(route, &key, body).await;
+        let last = answer["outcomes"].as_array().map_or(&answer, |outcomes| outcomes.last().unwrap());
+        assert!(status == 200 && last["paid_before"].is_string(), "{key}: {answer}");
+    }
+
+    assert_eq!(post("batches", "fees", batch(&[("new@B", "sales@A")])).await.0, 409, "the paid row has moved");
+    assert_eq!(post("transfers", "sale", transfer("new@B", "sales@A", 5, "another order")).await.0, 409);
+    until_totals(&bank, &[("new@B", 44)]).await;
+}
+
+#[tokio::test]
 async fn c13_a_hold_of_the_old_card_counts_for_the_new_one_which_alone_can_raise_it() {
     let bank = bank().await;
     let hold = ends(&bank, 0, "hold old@A sales@C 30 --at C --wait settled").await["id"].take();

@@ -21,7 +21,6 @@
 //! | A site that has not received the freeze accepts the old card. | The second twin shows her old card there. |
 //! | A site lends a new card nothing against the old card's money. | A site without that money serves neither twin during the rest of the outage. |
 //! | A site cannot know a reference that another has not settled. | Orders are retried only while all sites are connected. |
-//! | The key of a batch is valid only for the cards that it first named. | A retry with the new card pays nothing, but may be a conflict. |
 //! | Refills do not follow to another home site. | Only twins whose new cards keep their home get refills. |
 //! | References and a shorter date do not follow into a card that is in use. | All new cards are blank. |
 //! | The statement is not rewritten. | Statements are not compared. |

@@ -34,30 +34,21 @@ pub(in crate::client) enum KeyClaim {
     Used(String),
 }
 
-/// The hashes by which a retry of a batch is recognized.
-#[derive(Clone, Copy, Debug)]
-pub(in crate::client) struct BatchHashes {
-    /// The hash that the legs record. It includes the fields that tell equal legs apart.
-    recorded: u64,
-    /// The hash without those fields, which is the one in chains of earlier releases.
-    plain: u64,
-}
-
-impl BatchHashes {
-    pub(in crate::client) fn of(legs: &[OneLeg]) -> Self {
-        let plain = hash_of(legs);
-        let twins = distinct_twins(legs);
-        if twins.is_empty() {
-            return Self { recorded: plain, plain };
-        }
-
-        let mut hasher = Hasher::new("paxbank order twins 1");
-        hasher.number(plain);
-        for twin in twins {
-            TwinMarks::of(twin).hash_into(&mut hasher);
-        }
-        Self { recorded: short_hash(&mut hasher), plain }
+/// Returns the hashes by which a retry of these legs is recognized. The legs record the first, which includes the fields
+/// that tell equal legs apart. Chains of earlier releases have the second, which lacks those fields.
+pub(super) fn hashes_of(legs: &[OneLeg]) -> [u64; 2] {
+    let plain = hash_of(legs);
+    let twins = distinct_twins(legs);
+    if twins.is_empty() {
+        return [plain, plain];
     }
+
+    let mut hasher = Hasher::new("paxbank order twins 1");
+    hasher.number(plain);
+    for twin in twins {
+        TwinMarks::of(twin).hash_into(&mut hasher);
+    }
+    [short_hash(&mut hasher), plain]
 }
 
 /// The fields of a leg that a retry may change, unless they tell the leg from an otherwise equal one.
@@ -116,15 +107,32 @@ fn distinct_twins(legs: &[OneLeg]) -> Vec<&OneLeg> {
 impl Client {
     /// Has the legs of a batch record its keys, and asks their payers about those keys. The last key names the positional
     /// legs. If a site cannot tell yet, all legs get a fault, so that none is sent.
+    ///
+    /// `as_sent` has the legs before their accounts were looked up, if any were.
     pub(in crate::client) async fn claim_batch_keys(
         &self,
         texts: &[String],
-        hashes: BatchHashes,
+        as_sent: Option<&[OneLeg]>,
         legs: &mut [OneLeg],
         delivery: Delivery,
     ) -> KeyClaim {
-        let mut keys: Vec<_> =
-            texts.iter().map(|text| OrderKey::new(OrderKind::Batch, text, hashes.recorded)).collect();
+        self.try_batch_keys(texts, as_sent, legs, delivery).await.unwrap_or_else(|error| {
+            for leg in legs {
+                leg.record_fault(Err(error.clone().into()));
+            }
+            KeyClaim::Valid
+        })
+    }
+
+    async fn try_batch_keys(
+        &self,
+        texts: &[String],
+        as_sent: Option<&[OneLeg]>,
+        legs: &mut [OneLeg],
+        delivery: Delivery,
+    ) -> Result<KeyClaim, ClientError> {
+        let [hash, _] = hashes_of(as_sent.unwrap_or(&*legs));
+        let mut keys: Vec<_> = texts.iter().map(|text| OrderKey::new(OrderKind::Batch, text, hash)).collect();
         keys.dedup();
 
         let mut by_site: BTreeMap<_, Vec<_>> = BTreeMap::new();
@@ -138,27 +146,24 @@ impl Client {
         for (site, questions) in by_site {
             searches.push(self.find_uses_at(site, questions, delivery));
         }
+        let uses = try_join_all(searches).await?.concat();
 
-        let uses = match try_join_all(searches).await {
-            Ok(uses) => uses.concat(),
-            Err(error) => {
-                for leg in legs {
-                    leg.record_fault(Err(error.clone().into()));
-                }
-                return KeyClaim::Valid;
+        if let Some((part, _)) = uses.iter().find(|(_, used)| used.1 != hash) {
+            let recorded = uses.iter().map(|(_, used)| used.1).collect();
+            let legs = as_sent.unwrap_or(&*legs);
+            let others = self.hashes_of_other_orders(legs, recorded, part.home(), delivery.left()).await?;
+
+            // The key that names the legs is reported first, because a search for it finds all of them.
+            let is_misused = |key: &OrderKey| uses.iter().any(|(_, used)| used.0 == key.0 && others.contains(&used.1));
+            if let Some(position) = keys.iter().rposition(is_misused) {
+                return Ok(KeyClaim::Used(texts[position].clone()));
             }
-        };
-
-        // The key that names the legs is reported first, because a search for it finds all of them.
-        let is_misused = |key: &OrderKey| {
-            uses.iter()
-                .any(|&(_, OrderKey(used, hash))| used == key.0 && hash != hashes.recorded && hash != hashes.plain)
-        };
-        match (keys.iter().rposition(is_misused), &keys[..], texts) {
-            (Some(position), ..) => KeyClaim::Used(texts[position].clone()),
-            (None, [other, _], [_, name]) => KeyClaim::Unrecorded(key_records(legs, *other, name, &uses)),
-            (None, ..) => KeyClaim::Valid,
         }
+
+        Ok(match (&keys[..], texts) {
+            ([other, _], [_, name]) => KeyClaim::Unrecorded(key_records(legs, *other, name, &uses)),
+            _ => KeyClaim::Valid,
+        })
     }
 
     /// Returns the parts at a site that have recorded a key, each with that key and its hash of the legs. A silent site

@@ -16,8 +16,6 @@ use crate::wire::shortcut::KeyQuestions;
 
 /// The forms in which a payer may have used the key of a request that has a reference of its own.
 struct KeyForms {
-    /// The hash of the leg, which its earlier attempts have recorded with the key.
-    hash: u64,
     beside_reference: Details,
     as_reference: Vec<Details>,
 }
@@ -39,7 +37,7 @@ impl OneLeg {
         let hash = hash_of(std::slice::from_ref(self));
         self.details.order_key = Some(OrderKey::new(kind, key, hash));
         let beside_reference = Details { order_key: self.details.order_key, ..Details::default() };
-        Some(KeyForms { hash, beside_reference, as_reference: self.uses_of_reference(key) })
+        Some(KeyForms { beside_reference, as_reference: self.uses_of_reference(key) })
     }
 }
 
@@ -47,7 +45,7 @@ impl Client {
     /// Gives a single payment or hold its key. Returns false if one of its payers has used the key for another request,
     /// be it as the reference of that request, or beside it. If a site cannot tell yet, the leg gets a fault.
     pub(in crate::client::paying) async fn claim_key(&self, key: &str, leg: &mut OneLeg, within: Duration) -> bool {
-        let Some(KeyForms { hash, beside_reference, as_reference }) = leg.record_key(key) else { return true };
+        let Some(KeyForms { beside_reference, as_reference }) = leg.record_key(key) else { return true };
 
         let parts = leg.possible_parts().collect();
         let deciding_site = self.only_deciding_site(leg);
@@ -56,14 +54,20 @@ impl Client {
             self.find_uses(&parts, &as_reference, deciding_site, within),
         );
 
-        match Box::pin(uses).await {
-            (Ok(hashes), _) if !hashes.is_empty() => hashes.iter().all(|legs| legs.units() == hash),
-            (Ok(_), Ok(amounts)) => amounts.is_empty(),
-            (Err(error), _) | (_, Err(error)) => {
-                leg.record_fault(Err(error.into()));
-                true
+        let is_valid = match Box::pin(uses).await {
+            (Ok(hashes), _) if !hashes.is_empty() => {
+                let recorded = hashes.iter().map(|hash| hash.units()).collect();
+                let site = leg.site.unwrap_or(leg.from.first().home());
+                let others = self.hashes_of_other_orders(std::slice::from_ref(&*leg), recorded, site, within).await;
+                others.map(|others| others.is_empty())
             }
-        }
+            (Ok(_), Ok(amounts)) => Ok(amounts.is_empty()),
+            (Err(error), _) | (_, Err(error)) => Err(error),
+        };
+        is_valid.unwrap_or_else(|error| {
+            leg.record_fault(Err(error.into()));
+            true
+        })
     }
 
     /// Returns the questions about a key for a payment to carry, or `None` unless the node of this process can answer
@@ -83,7 +87,7 @@ impl Client {
         if is_id {
             return Some(KeyQuestions { parts, keys: leg.uses_of_reference(key) });
         }
-        let KeyForms { beside_reference, as_reference: mut keys, .. } = leg.to_mut().record_key(key)?;
+        let KeyForms { beside_reference, as_reference: mut keys } = leg.to_mut().record_key(key)?;
         keys.push(beside_reference);
         Some(KeyQuestions { parts, keys })
     }

@@ -20,7 +20,7 @@ use crate::stories::{WITHIN, sites};
 const HOUR_MS: u64 = DAY_MS / 24;
 
 /// The approvals that must occur after a replacement. Those with "old" concern an order from before it.
-pub const COUNTED: [&str; 14] = [
+pub const COUNTED: [&str; 15] = [
     "sale",
     "top-up",
     "fill to a total",
@@ -30,6 +30,7 @@ pub const COUNTED: [&str; 14] = [
     "hold",
     "closing",
     "retry of an old order",
+    "retry of an old batch",
     "refund of an old sale",
     "refund of an old load",
     "charge of an old hold",
@@ -342,7 +343,12 @@ impl Pair {
         let visit = self.return_to(&deal);
         let manner = self.dice().pick(&["as it was", "as it was", "with its id", "given up", "with another amount"]);
         let amount = deal.amount() + u64::from(manner == "with another amount");
-        let terms = self.terms(visit, amount).map(|terms| Terms { any_card: terms.card, ..terms });
+        let terms = self.terms(visit, amount).map(|terms| {
+            // The job corrects one number, so a batch keeps a second number of the same customer.
+            let Terms { card, any_card, .. } = deal.terms[terms.twin];
+            let has_two_numbers = any_card != card && deal.what.ends_with("fills twice");
+            Terms { any_card: if has_two_numbers { any_card } else { terms.card }, ..terms }
+        });
 
         let request = |terms: Terms| match with_reference((deal.template)(terms), &deal.references[terms.twin]) {
             Request::One(order) if manner == "with its id" => Request::One(order.id(deal.ids[terms.twin])),
@@ -351,15 +357,11 @@ impl Pair {
         };
         let what = format!("retry of the {} {manner}", deal.what);
 
-        // A key is valid only for its first legs (K4), so this may be a conflict. The comparison shows that it pays nothing.
-        let has_other_card = deal.terms[LOSER].any_card != terms[LOSER].card;
-        if has_other_card && matches!(request(terms[LOSER]), Request::Many(_)) {
-            let reply = self.send(request(terms[LOSER])).await;
-            return self.note(format!("{what}, with {}: {:?}", terms[LOSER].card, reply.answers));
-        }
-
         let [reply, _] = Box::pin(self.ask_both(&what, visit, terms, &request)).await;
         self.counts.add_many(self.name_for(&deal, ["retry of an old order", "retry"]), reply.is_approved().into());
+        if reply.answers.len() > 1 {
+            self.counts.add_many(self.name_for(&deal, ["retry of an old batch", "retry"]), reply.is_approved().into());
+        }
     }
 
     async fn refund_a_sale(&mut self) {

@@ -97,7 +97,7 @@ impl ReferenceSearch {
         let site = serving_site(&self.client, site);
         let asked = (!self.unreachable.borrow().contains(&site)).then_some(site);
         match self.client.replaced_cards(asked, accounts.into_iter().collect(), self.within).await {
-            Ok(pairs) => pairs,
+            Ok(cards) => cards.iter().map(|card| (card.old, card.new)).collect(),
             // A node without an index accepts no references either.
             Err(ClientError::Failed(_)) => Vec::new(),
             Err(_) => {
