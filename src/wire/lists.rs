@@ -55,9 +55,23 @@ pub struct AccountsQuery {
     /// the client applies this condition.
     #[serde(skip)]
     pub expires_before_ms: Option<u64>,
-    /// If not empty, the page has no accounts, but the cards whose place these have taken (C12).
+    /// If not empty, the page has no accounts, but the cards whose place these have taken (C12). An account that is
+    /// itself replaced is listed in its own place.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) replaced_by: Vec<AccountId>,
+    /// If set, the page has no accounts, but the successor of the row's payee if the run has paid the row to that (C12).
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) run_row: Option<Box<RunRow>>,
+}
+
+/// A row of a named run, which has its reference from its payee.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct RunRow {
+    pub(crate) name: String,
+    pub(crate) payer: AccountId,
+    pub(crate) payee: AccountId,
+    /// The number of the row among those with this payer and this payee, from 1 on.
+    pub(crate) number: u64,
 }
 
 impl Default for AccountsQuery {
@@ -71,6 +85,7 @@ impl Default for AccountsQuery {
             state: None,
             expires_before_ms: None,
             replaced_by: Vec::new(),
+            run_row: None,
         }
     }
 }
@@ -98,7 +113,7 @@ pub struct AccountsPage {
     pub accounts: Vec<ListedAccount>,
     /// Account after which the next page begins; `None` on the last page.
     pub next: Option<AccountId>,
-    /// The answer to `AccountsQuery::replaced_by`.
+    /// The answer to `AccountsQuery::replaced_by` or `AccountsQuery::run_row`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) replaced: Vec<ReplacedCard>,
     /// The reasons why entries may be missing. `None` if there is none.

@@ -344,8 +344,9 @@ impl Handler<ReadReplacements> for LedgerActor {
 impl Handler<ReadPredecessors> for LedgerActor {
     type Result = MessageResult<ReadPredecessors>;
 
-    fn handle(&mut self, ReadPredecessors(account): ReadPredecessors, _: &mut Context<Self>) -> Self::Result {
-        MessageResult(self.core.predecessors(account))
+    fn handle(&mut self, read: ReadPredecessors, _: &mut Context<Self>) -> Self::Result {
+        let successor = if read.of_last_successor { self.core.last_successor(read.account) } else { None };
+        MessageResult(self.core.predecessors(successor.unwrap_or(read.account)))
     }
 }
 

@@ -219,10 +219,13 @@ pub(crate) struct FindUse {
 #[rtype(result = "(Height, Vec<(AccountId, AccountId)>)")]
 pub(crate) struct ReadReplacements;
 
-/// Asks the Ledger for the cards that an account has replaced.
+/// Asks the Ledger for the cards that an account has replaced, or that its last successor has.
 #[derive(Debug, ActixMessage)]
 #[rtype(result = "Vec<crate::ledger::Predecessor>")]
-pub(crate) struct ReadPredecessors(pub(crate) AccountId);
+pub(crate) struct ReadPredecessors {
+    pub(crate) account: AccountId,
+    pub(crate) of_last_successor: bool,
+}
 
 /// Asks the Ledger for a new collection. A busy Ledger drops the sender.
 #[derive(Debug, ActixMessage)]

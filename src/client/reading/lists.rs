@@ -83,15 +83,15 @@ impl Client {
         }
     }
 
-    /// Returns the cards whose place these accounts have taken. Prefers to ask `site`.
+    /// Returns the answer to a query with `replaced_by` or `run_row`. Prefers to ask `site`.
     pub(crate) async fn replaced_cards(
         &self,
         site: Option<NodeId>,
-        accounts: Vec<AccountId>,
+        query: AccountsQuery,
         within: Duration,
     ) -> Result<Vec<ReplacedCard>, ClientError> {
         // A node of release 0.18.0 ignores the condition, and lists one account.
-        let query = AccountsQuery { replaced_by: accounts, count: 1, ..AccountsQuery::default() };
+        let query = AccountsQuery { count: 1, ..query };
         match self.ask(site, true, within, |_| CallBody::Accounts(query.clone())).await? {
             (_, ReplyBody::Accounts(page)) => Ok(page.replaced),
             (node, _) => Err(self.unexpected_response(node, "accounts")),

@@ -4,6 +4,7 @@
 //! a repayment is stored with them, and needs level 5. `keys.rs` has the details that need level 6 or higher.
 //! `kind.rs` says what each combination of details means.
 
+pub(crate) mod composed;
 pub(crate) mod keys;
 
 use std::borrow::Cow;

@@ -8,13 +8,15 @@
 
 use crate::actors::index::Statements;
 use crate::actors::message::{ReadPredecessors, Recall};
+use crate::ledger::details::composed::run_reference;
 use crate::ledger::{Deadline, Described, Details, Found, Leg, Order, Predecessor, Request, Used, Verdict};
+use crate::service::callers::caller::Reads;
 use crate::service::reading::questions::Answerer;
 use crate::service::{Service, stopped};
 use crate::store::index::Question;
 use crate::types::{AccountId, Amount, PAYERS_MAX, TransferId};
 use crate::wire::client::{AccountsPage, Failure, LIST_PAGE_MAX, ReplyBody};
-use crate::wire::lists::ReplacedCard;
+use crate::wire::lists::{ReplacedCard, RunRow};
 
 impl Service {
     /// Returns true if one of these requests names an account that may have replaced another.
@@ -30,7 +32,19 @@ impl Service {
         if !self.ports.facts().has_successor_among([&account]) {
             return Ok(Vec::new());
         }
-        self.ports.predecessors.send(ReadPredecessors(account)).await.map_err(|_| stopped())
+        self.ports
+            .predecessors
+            .send(ReadPredecessors { account, of_last_successor: false })
+            .await
+            .map_err(|_| stopped())
+    }
+
+    /// Like [`Service::predecessors`], but for a replaced account, returns those of its last successor.
+    async fn whole_lineage(&self, account: AccountId) -> Result<Vec<Predecessor>, Failure> {
+        if !self.ports.facts().may_be_replaced(account) {
+            return self.predecessors(account).await;
+        }
+        self.ports.predecessors.send(ReadPredecessors { account, of_last_successor: true }).await.map_err(|_| stopped())
     }
 
     /// Returns the approval of an id for a part at this site, if the Ledger remembers one.
@@ -255,19 +269,40 @@ impl Service {
 }
 
 impl Answerer {
-    /// Returns the cards whose place these accounts have taken.
+    /// Returns the cards whose place these accounts have taken. A replaced account is also listed in its own place, because
+    /// its successor is secret (C15).
     pub(in crate::service) async fn replaced_cards(&self, accounts: &[AccountId]) -> Result<ReplyBody, Failure> {
         let mut replaced = Vec::new();
         for &card in accounts.iter().take(LIST_PAGE_MAX) {
-            let lineage = self.service.predecessors(card).await?;
+            let lineage = self.service.whole_lineage(card).await?;
             for &Predecessor { old, .. } in &lineage {
                 let steps = self.service.blank_successors(&self.statements, old, &lineage).await?;
                 if let Some(&first) = steps.first()
-                    && steps.iter().any(|step| step.new == card)
+                    && (old == card || steps.iter().any(|step| step.new == card))
                 {
                     replaced.push(ReplacedCard { new: card, ..first });
                 }
             }
+        }
+        Ok(ReplyBody::Accounts(AccountsPage { replaced, ..AccountsPage::default() }))
+    }
+
+    /// Returns the successors of a row's payee to which its run has paid that row. A client that may read the payer has
+    /// their numbers in its statement anyway.
+    pub(in crate::service) async fn paid_successors(&self, row: &RunRow, reads: &Reads) -> Result<ReplyBody, Failure> {
+        let Self { service, statements: index, .. } = self;
+        let RunRow { ref name, payer, payee, number } = *row;
+        let lineage = if reads.may_read(payer) { service.whole_lineage(payee).await? } else { Vec::new() };
+
+        let mut replaced = Vec::new();
+        for step in service.blank_successors(index, payee, &lineage).await? {
+            let new = if payee.is_remote_part() { step.new.at(payee.home()).unwrap_or(step.new) } else { step.new };
+            let key = Details { reference: Some(run_reference(name, new, number).into()), ..Details::default() };
+            let used = match service.find_use(index, payer, key.clone(), false).await? {
+                None => service.find_earlier_use(index, payer, &key).await?,
+                used => used,
+            };
+            replaced.extend(used.is_some_and(|used| used.to.whole() == step.new).then_some(step));
         }
         Ok(ReplyBody::Accounts(AccountsPage { replaced, ..AccountsPage::default() }))
     }

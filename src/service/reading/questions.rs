@@ -30,8 +30,8 @@ use crate::store::{Head, StoreError};
 use crate::types::{AccountId, Height, Seq};
 use crate::wire::calls::CallHandler;
 use crate::wire::client::{
-    CHAIN_PAGE_BYTES, CLIENT_PROTOCOL_NEWEST, CLIENT_PROTOCOL_VERSION, CallBody, Failure, FailureCode, GenesisPage,
-    LOG_PAGE_MAX, Levels, LogEntry, ReplyBody, State, StatementQuery, Status, Welcome,
+    AccountsQuery, CHAIN_PAGE_BYTES, CLIENT_PROTOCOL_NEWEST, CLIENT_PROTOCOL_VERSION, CallBody, Failure, FailureCode,
+    GenesisPage, LOG_PAGE_MAX, Levels, LogEntry, ReplyBody, State, StatementQuery, Status, Welcome,
 };
 use crate::wire::delays::Delays;
 use crate::wire::offload::offload;
@@ -158,6 +158,7 @@ impl Answerer {
             }
             CallBody::Refer { reference, options } => self.referred(&reference, options, reads).await,
             CallBody::Unrefunded { payments } => self.unrefunded(&payments, reads).await,
+            CallBody::Accounts(AccountsQuery { run_row: Some(row), .. }) => self.paid_successors(&row, reads).await,
             CallBody::Accounts(query) if !query.replaced_by.is_empty() => self.replaced_cards(&query.replaced_by).await,
             CallBody::Accounts(query) => self.accounts(query, reads.clone()).await,
             CallBody::Payments(query) => self.payments(query, reads.clone()).await,

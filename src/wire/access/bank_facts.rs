@@ -52,6 +52,11 @@ impl BankFacts {
         !cards.new.is_empty() && accounts.into_iter().any(|account| cards.new.contains(&account.whole()))
     }
 
+    /// Returns true if an account may have been replaced.
+    pub(crate) fn may_be_replaced(&self, account: AccountId) -> bool {
+        self.replacements.borrow().old.contains(&account.whole())
+    }
+
     /// Returns true if `new` may have taken the place of `old`.
     pub(crate) fn may_have_replaced(&self, old: AccountId, new: AccountId) -> bool {
         let cards = self.replacements.borrow();

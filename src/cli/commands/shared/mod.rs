@@ -6,7 +6,6 @@ pub(super) mod debt_advice;
 pub(super) mod flags;
 pub(super) mod giving_up;
 pub(super) mod listing;
-pub(super) mod long_reference;
 pub(super) mod metadata;
 pub(super) mod quorum;
 pub(super) mod respelling;

@@ -12,7 +12,7 @@ use futures_util::future::BoxFuture;
 use super::batch::hashes_of;
 use crate::client::{Client, ClientError, OneLeg};
 use crate::types::{AccountId, AccountList, NodeId};
-use crate::wire::client::LIST_PAGE_MAX;
+use crate::wire::client::{AccountsQuery, LIST_PAGE_MAX};
 use crate::wire::lists::ReplacedCard;
 
 /// Number of legs that are hashed for all earlier forms of an order together.
@@ -66,8 +66,9 @@ impl Client {
 
         let mut replaced = Vec::new();
         for page in Vec::from_iter(cards).chunks(LIST_PAGE_MAX) {
-            match self.replaced_cards(Some(site), page.to_vec(), within).await {
-                Ok(cards) => replaced.extend(cards),
+            let query = AccountsQuery { replaced_by: page.to_vec(), ..AccountsQuery::default() };
+            match self.replaced_cards(Some(site), query, within).await {
+                Ok(cards) => replaced.extend(cards.into_iter().filter(|card| card.old != card.new)),
                 // The site cannot tell, for example because it has no index.
                 Err(ClientError::Failed(_)) => break,
                 Err(error) => return Err(error),

@@ -153,6 +153,10 @@ impl Home {
         successors::unsettled_replacements(&self.local)
     }
 
+    pub(crate) fn last_successor(&self, account: AccountId) -> Option<AccountId> {
+        successors::last_successor(&self.local, account)
+    }
+
     pub(crate) fn predecessors(&self, account: AccountId) -> Vec<Predecessor> {
         CardLineage::of(&self.local, account).describe(&self.local)
     }

@@ -8,10 +8,10 @@ use super::plan::Card;
 use super::summary::Done;
 use super::table::{TableOpener, load_reference};
 use crate::cli::CommandFailure;
-use crate::cli::commands::shared::long_reference::fit_reference;
 use crate::client::{ClientError, Order, ReadLevel};
 use crate::ledger::End;
 use crate::ledger::calendar::DAY_MS;
+use crate::ledger::details::composed::fit_reference;
 use crate::types::AccountId;
 
 /// Time after a load in which a repeat completes an interrupted row. Later, the customer may rely on the renewed date.

@@ -19,7 +19,8 @@ use crate::cli::remark;
 use crate::client::{Client, ClientError, StatusReport};
 use crate::ledger::Details;
 use crate::types::{AccountId, NodeId, nodes_text};
-use crate::wire::client::ReferOptions;
+use crate::wire::client::{AccountsQuery, ReferOptions};
+use crate::wire::lists::RunRow;
 
 /// Time after which a site that stops responding during the run counts as unreachable.
 const LOOKUP_WITHIN: Duration = Duration::from_secs(5);
@@ -93,10 +94,21 @@ impl ReferenceSearch {
         if accounts.is_empty() {
             return Vec::new();
         }
+        let query = AccountsQuery { replaced_by: accounts.into_iter().collect(), ..AccountsQuery::default() };
+        self.find_replacements(site, query).await
+    }
 
+    /// Returns the successors of a row's payee to which its run has paid that row.
+    pub(super) async fn paid_successors(&self, row: RunRow) -> Vec<AccountId> {
+        let site = row.payer.home();
+        let query = AccountsQuery { run_row: Some(row.into()), ..AccountsQuery::default() };
+        self.find_replacements(site, query).await.into_iter().map(|(_, new)| new).collect()
+    }
+
+    async fn find_replacements(&self, site: NodeId, query: AccountsQuery) -> Vec<(AccountId, AccountId)> {
         let site = serving_site(&self.client, site);
         let asked = (!self.unreachable.borrow().contains(&site)).then_some(site);
-        match self.client.replaced_cards(asked, accounts.into_iter().collect(), self.within).await {
+        match self.client.replaced_cards(asked, query, self.within).await {
             Ok(cards) => cards.iter().map(|card| (card.old, card.new)).collect(),
             // A node without an index accepts no references either.
             Err(ClientError::Failed(_)) => Vec::new(),

@@ -62,7 +62,7 @@ pub(super) struct TransferLines {
     count: u64,
     left: u64,
     numbers: LineNumbers,
-    /// The rows that were paid with a card that was replaced since, by their line numbers.
+    /// The rows that were paid with another card of the same customer, by their line numbers.
     pub(super) paid_rows: BTreeMap<u64, PaidRow>,
     flags: LineFlags,
 }

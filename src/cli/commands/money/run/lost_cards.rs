@@ -1,7 +1,8 @@
-//! Finds the rows that an earlier try has paid with a card that was replaced since (C12).
+//! Finds the rows that an earlier try has paid with another card of the same customer (C12).
 //!
 //! A named run makes its references from the payees: `march card-1@A`. If the file is exported again with the new
-//! card, that row gets a reference that nobody has used. So the row is sent as it was paid, and counts as a retry.
+//! card, or an outdated file has the old one, that row gets a reference that nobody has used. So the row is sent as it was
+//! paid, and counts as a retry.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -13,8 +14,9 @@ use crate::input::triplets::Triplet;
 use crate::ledger::Details;
 use crate::types::{AccountId, NodeId};
 use crate::wire::client::LIST_PAGE_MAX;
+use crate::wire::lists::RunRow;
 
-/// The cards whose place each card has taken.
+/// The cards whose place each card has taken. A replaced card is listed in its own place.
 type OldCards = BTreeMap<AccountId, BTreeSet<AccountId>>;
 
 /// The accounts and the reference with which a row was paid.
@@ -24,7 +26,7 @@ pub(super) struct PaidRow {
 }
 
 impl Homes {
-    /// Gives their first forms to the rows that were paid with a replaced card.
+    /// Gives their first forms to the rows that were paid with another card.
     pub(super) async fn recognize_lost_cards(&self, lines: &mut TransferLines) -> io::Result<()> {
         let mut old_cards = self.find_old_cards(lines).await?;
         if old_cards.is_empty() {
@@ -47,7 +49,11 @@ impl Homes {
         }
 
         for line in concerned {
-            lines.paid_rows.extend(self.find_paid_row(&line, &old_cards).await.map(|row| (line.number, row)));
+            let payee = line.triplet.to.whole();
+            let has_successor = replaced.contains(&payee) && old_cards.contains_key(&payee);
+            let successors = if has_successor { self.find_paid_successors(&line).await } else { Vec::new() };
+            let paid = self.find_paid_row(&line, &old_cards, &successors).await;
+            lines.paid_rows.extend(paid.map(|row| (line.number, row)));
         }
         lines.rewind()
     }
@@ -71,21 +77,39 @@ impl Homes {
         lines.rewind()?;
 
         let mut old_cards = OldCards::new();
-        for (old, new) in pairs {
+        for &(old, new) in &pairs {
             old_cards.entry(new).or_default().insert(old);
+        }
+
+        // Of a customer's listed cards, only the latest stands for the others, or two rows would claim one payment.
+        for (old, _) in pairs.iter().filter(|(old, new)| old != new) {
+            old_cards.remove(old);
         }
         Ok(old_cards)
     }
 
-    /// Tries the row as it is, and then with each old card as its payer or its payee.
-    async fn find_paid_row(&self, line: &TransferLine, old_cards: &OldCards) -> Option<PaidRow> {
+    /// Returns the successors of a row's payee to which this run has paid the row. Every payer of a list has its reference.
+    async fn find_paid_successors(&self, line: &TransferLine) -> Vec<AccountId> {
+        let Some((place, name)) = line.series.zip(self.flags.name()) else { return Vec::new() };
+        let Triplet { from: payer, to: payee, .. } = line.triplet;
+        self.search.paid_successors(RunRow { name: name.to_owned(), payer, payee, number: place.number }).await
+    }
+
+    /// Tries the row as it is, then with each old card as its payer or its payee, and then with the payee's `successors`.
+    async fn find_paid_row(
+        &self,
+        line: &TransferLine,
+        old_cards: &OldCards,
+        successors: &[AccountId],
+    ) -> Option<PaidRow> {
         let Triplet { from, to, .. } = line.triplet;
         let with_old = |card: AccountId| {
             let old = old_cards.get(&card.whole()).into_iter().flatten().copied();
             std::iter::once(card.whole()).chain(old)
         };
 
-        for payee in with_old(to) {
+        let payees: Vec<_> = with_old(to).chain(successors.iter().copied()).collect();
+        for &payee in &payees {
             let payee = if to.is_remote_part() { payee.at(to.home()).ok()? } else { payee };
             let reference = match line.series.zip(self.flags.name()) {
                 Some((place, name)) if payee != to => named_reference(name, payee, place.number).ok()?,
@@ -98,7 +122,7 @@ impl Homes {
                 let Some(paid_to) = self.search.payee_if_used(part, &key, payee).await else { continue };
                 // The site itself recognizes the old cards in a list of payers.
                 let from = if line.payers().nth(1).is_none() { part } else { from };
-                let to = if with_old(to).skip(1).any(|card| card == paid_to.whole()) { paid_to } else { to };
+                let to = if payees[1..].contains(&paid_to.whole()) { paid_to } else { to };
                 return Some(PaidRow { triplet: Triplet { from, to, ..line.triplet }, reference });
             }
         }

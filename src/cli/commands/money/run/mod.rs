@@ -4,7 +4,7 @@
 //! - a run is remembered by the ledger alone, through its references: `naming` asks for a name, and `series` makes
 //!   references of it
 //! - `conflicts` compares a line with the payment that has its reference, and `earlier` finds that before sending
-//! - `lost_cards` finds the rows that were paid with a card that was replaced since
+//! - `lost_cards` finds the rows that were paid with another card of the same customer
 //! - `preview` shows the checked lines instead, for `--dry-run`
 //! - `replay` runs the tables of `paxbank members lost` that have more than payments
 //! - `simulated` sends a file without printing, for the simulation

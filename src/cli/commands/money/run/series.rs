@@ -8,8 +8,8 @@
 use super::end::{End, HeldBackReason};
 use super::lines::TransferLine;
 use super::repeats::bits;
-use crate::cli::commands::shared::long_reference::fit_reference;
 use crate::ledger::details::check_visible;
+use crate::ledger::details::composed::run_reference;
 use crate::ledger::{Details, DetailsError};
 use crate::types::{AccountId, Hasher};
 
@@ -39,8 +39,7 @@ pub(super) fn series_key(payers: impl Iterator<Item = AccountId>, payee: Account
 /// Returns the reference of a row of the run `name`. It must stay the same in all releases.
 pub(super) fn named_reference(name: &str, payee: AccountId, number: u64) -> Result<Option<Box<str>>, DetailsError> {
     check_visible(name)?;
-    let text = if number == 1 { format!("{name} {payee}") } else { format!("{name} {payee} #{number}") };
-    Ok(Details::new(&fit_reference(&text), "", None)?.reference)
+    Ok(Details::new(&run_reference(name, payee, number), "", None)?.reference)
 }
 
 /// The series whose next row must not be sent now.

@@ -353,3 +353,26 @@ async fn c12_a_file_that_is_exported_again_with_a_new_card_pays_no_row_twice() {
     bank.settled().await;
     assert_eq!(desk.balance("new@A").await, 4_100);
 }
+
+#[tokio::test]
+async fn c12_an_outdated_file_pays_no_row_again_that_was_paid_to_a_new_card() {
+    let (bank, desk) = bank().await;
+    for command in ["upgrade", "open old@A", "open mid@A", "open new@A", "replace old@A mid@A"] {
+        desk.assert_accepts_text(command, "").await;
+    }
+    let file = |card: &str, rows: usize| format!("A {card} 4.00\n").repeat(rows);
+    desk.read(MARCH, &file("mid@A", 1)).await.assert_rows(0, &["paid"]);
+    desk.read(MARCH, &file("old@A", 2)).await.assert_rows(0, &["before", "paid"]);
+    desk.read(MARCH, "A old@A 5.00\n").await.assert_rows(1, &["conflict"]);
+
+    desk.assert_accepts_text("replace mid@A new@A", "").await;
+    desk.read(MARCH, &file("new@A", 3)).await.assert_rows(0, &["before", "before", "paid"]);
+    for card in ["old@A", "mid@A"] {
+        desk.read(MARCH, &file(card, 3)).await.assert_rows(0, &["before"; 3]);
+    }
+
+    // One payment does not count for the rows of two cards.
+    desk.read(MARCH, "A old@A 4.00\nA new@A 4.00\n").await.assert_rows(0, &["paid", "before"]);
+    bank.settled().await;
+    assert_eq!(desk.balance("new@A").await, 1_600);
+}

@@ -1,7 +1,7 @@
-//! Shortens the references that commands compose from the names of accounts.
+//! The references that commands compose from the names of accounts.
 
-use crate::ledger::details::{REFERENCE_BYTES_MAX, canonical};
-use crate::types::Hasher;
+use super::{REFERENCE_BYTES_MAX, canonical};
+use crate::types::{AccountId, Hasher};
 
 /// Number of hexadecimal digits that replace the end of a long reference.
 const HASH_DIGITS: usize = 16;
@@ -9,10 +9,15 @@ const HASH_DIGITS: usize = 16;
 /// The text that keeps these hashes apart from all others of the program. It must never change.
 const HASH_DOMAIN: &str = "paxos-banking load 1";
 
+/// Returns the reference of the row with this number among those that the run `name` pays to one payee.
+pub(crate) fn run_reference(name: &str, payee: AccountId, number: u64) -> String {
+    fit_reference(&if number == 1 { format!("{name} {payee}") } else { format!("{name} {payee} #{number}") })
+}
+
 /// Returns the reference itself if it fits into a payment. Otherwise returns its beginning, `~`, and its hash.
 ///
 /// The result must stay the same in all releases: to the bank, another reference is another payment.
-pub(in crate::cli::commands) fn fit_reference(reference: &str) -> String {
+pub(crate) fn fit_reference(reference: &str) -> String {
     let reference = reference.trim();
     if reference.len() <= REFERENCE_BYTES_MAX {
         return reference.to_owned();
