@@ -22,7 +22,7 @@
 //! | A site lends a new card nothing against the old card's money. | A site without that money serves neither twin during the rest of the outage. |
 //! | A site cannot know a reference that another has not settled. | Orders are retried only while all sites are connected. |
 //! | Refills do not follow to another home site. | Only twins whose new cards keep their home get refills. |
-//! | References and a shorter date do not follow into a card that is in use. | All new cards are blank. |
+//! | References and a shorter date do not follow into a card that is in use. | All new cards are blank. A merged card has only money, and no date. |
 //! | The statement is not rewritten. | Statements are not compared. |
 
 mod losses;

@@ -16,7 +16,9 @@ use crate::stories::failover::{Failure, at};
 use crate::stories::packs::DAY_MS;
 use crate::stories::sites;
 
-pub const COUNTED: [&str; 8] = [
+pub const COUNTED: [&str; 10] = [
+    "mergers",
+    "refunds out of exact packs",
     "second replacements",
     "replacements in an outage",
     "replacements at the limited site",
@@ -46,6 +48,14 @@ impl Pair {
             return Box::pin(self.pass_an_outage(true)).await;
         }
 
+        // Chance alone rarely retries a batch after a loss.
+        let mut last_deal = None;
+        if self.expiry != Expiry::InPacks && self.dice().one_in(2) {
+            self.take_one_of(&[Step::Batch]).await;
+            self.compare().await;
+            last_deal = self.deals.last().cloned();
+        }
+
         let spare = self.open_spare().await;
         if self.expiry == Expiry::InPacks {
             self.note_split_packs().await;
@@ -53,6 +63,33 @@ impl Pair {
         let site = self.dice().pick(&all_sites());
         self.replace(spare, site).await;
         self.finish_replacement(spare, site, true).await;
+        if let Some(deal) = last_deal {
+            Box::pin(self.repeat(deal)).await;
+        }
+
+        // The refund of a load must take the old card's pack, which is often not the earliest one (C14).
+        if self.expiry == Expiry::InPacks && self.inexact_packs.is_none() {
+            self.compare().await;
+            self.take_one_of(&[Step::RefundOfLoad]).await;
+            self.counts.add("refunds out of exact packs");
+        }
+    }
+
+    /// Merges another card into the second twin's. The first twin gets its money as a top-up.
+    pub async fn merge_a_card(&mut self) {
+        let [kept, card] = [KEEPER, LOSER].map(|twin| self.twins[twin].card());
+        let other = at(&format!("card-merged-{}", self.diary.len()), self.dice().pick(&sites()));
+        self.note(format!("{other} is merged into {card}"));
+
+        self.regions.change(Order::open(other)).await;
+        self.settle().await;
+        for payee in [kept, other] {
+            self.regions.approve(Order::pay(till(card.home()), payee, Amount::new(9)).settled()).await;
+        }
+
+        let voter = self.dice().pick(&sites());
+        self.approve(Order::replace(other, card).at(voter).settled()).await;
+        self.counts.add("mergers");
     }
 
     /// Gives the twins packs of two days, which are free and at one site. Only then must they keep their exact dates.

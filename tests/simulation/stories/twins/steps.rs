@@ -59,6 +59,7 @@ pub enum Step {
     Day,
     Outage,
     Theft,
+    Merger,
 }
 
 /// The site of an order, and the card that the second twin shows there.
@@ -176,6 +177,9 @@ impl Pair {
         if self.expiry.has_date() {
             topics.push(vec![Step::ChangeOfDate]);
         }
+        if self.expiry == Expiry::Never {
+            topics.push(vec![Step::Merger]);
+        }
         if self.keeps_home {
             topics.push(vec![Step::Refill, Step::RefillOfPartner, Step::Day]);
         }
@@ -220,6 +224,7 @@ impl Pair {
             Step::Day => self.pass_a_day().await,
             Step::Outage => Box::pin(self.pass_an_outage(false)).await,
             Step::Theft => self.show_an_old_card(visit).await,
+            Step::Merger => Box::pin(self.merge_a_card()).await,
         }
     }
 
@@ -337,9 +342,14 @@ impl Pair {
         self.deal(what, Kind::Other, visit, amount, many(order)).await;
     }
 
-    /// Repeats an order with the present card, as a job would whose list of cards has been updated.
     async fn retry(&mut self) {
-        let Some(deal) = self.earlier_deal(&[Kind::Sale, Kind::Load, Kind::Hold, Kind::Other]) else { return };
+        if let Some(deal) = self.earlier_deal(&[Kind::Sale, Kind::Load, Kind::Hold, Kind::Other]) {
+            self.repeat(deal).await;
+        }
+    }
+
+    /// Repeats an order with the present card, as a job would whose list of cards has been updated.
+    pub async fn repeat(&mut self, deal: Deal) {
         let visit = self.return_to(&deal);
         let manner = self.dice().pick(&["as it was", "as it was", "with its id", "given up", "with another amount"]);
         let amount = deal.amount() + u64::from(manner == "with another amount");
