@@ -7,7 +7,7 @@
 //!
 //! The order waits until a *collection* of the unsettled logs of all nodes shows that no more money will come, or until
 //! its *patience* ends, which is the short time for which it waits for money that it can do without. A site that a
-//! collection misses is *silent*.
+//! collection misses is *silent*. `attempt/shortage.rs` has these decisions.
 //!
 //! This file sees only *admitted orders*, whose deadlines, references and refunds are checked, so only money and the
 //! states of accounts can still refuse them. A *leg* is one payment, hold, charge, release or refund, and the *bill* of
@@ -16,6 +16,7 @@
 pub(super) mod coverage;
 mod failover;
 mod payable;
+mod shortage;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -23,7 +24,7 @@ use super::bill::{Bill, BillPart, Division, Need, ZeroTransfers, divide};
 use super::patience::Stage;
 use super::rules::{Judge, Judgement, Objection};
 use super::{AdmittedOrder, pay_out};
-use crate::ledger::node::home::advances::{Advance, Funding};
+use crate::ledger::node::home::advances::Advance;
 use crate::ledger::node::home::references::ClaimVerdict;
 use crate::ledger::node::home::successors::{CardLineage, Succession};
 use crate::ledger::node::home::{ArrivalNumber, TransferAccounts};
@@ -55,6 +56,10 @@ pub(in crate::ledger::node::home) struct Waited<'a> {
 impl Waited<'_> {
     fn is_impatient(&self) -> bool {
         self.stage != Stage::Patience
+    }
+
+    fn has_given_up(&self) -> bool {
+        self.is_impatient() || self.has_asked_enough
     }
 }
 
@@ -209,99 +214,6 @@ impl Judge<'_> {
                 let need = accounts.to.map(|_| Need { account: request.from, id: request.id, amount: request.amount });
                 Some(Attempt::Waits(need.into_iter().collect()))
             }
-        }
-    }
-
-    /// Decides an order for which this site has too little, or for which money at other sites would count.
-    fn attempt_without_all_money(&self, divided: &DividedOrder<'_>, is_alone: bool, waited: Waited<'_>) -> Attempt {
-        let DividedOrder { bills, here, anywhere, missing, .. } = divided;
-
-        // The division by the money here and at the sites that were heard, if a collection has just ended.
-        let reached = waited
-            .not_heard
-            .map(|not_heard| divide(self.local, bills, |payer| self.reachable(bills, payer, not_heard)));
-        let brings_no_more = |reached: &Division| {
-            missing.is_some() || reached.short.is_some() || divided.can_pay() && reached.amounts == here.amounts
-        };
-
-        // `silent` is `Some` only if the sites that were heard have no more money to contribute, so that waiting for
-        // them is useless. It then lists the sites that were not heard.
-        let silent = if reached.as_ref().is_some_and(brings_no_more) { waited.not_heard } else { None };
-        let gives_up = waited.is_impatient() || waited.has_asked_enough;
-        let holds_out = is_alone && self.holds_out(divided, silent, waited);
-        let is_acceptable = |division: &Division| !holds_out || !division.is_partial;
-        let is_heard = |account| silent.is_some_and(|silent| !silent.contains(&self.local.bank.home_of(account)));
-
-        // 1. Wait for the payee's part: the request to open it may have come too late for this collection (A4).
-        if (!gives_up || holds_out)
-            && missing.is_some_and(|(_, part)| self.local.is_missing_elsewhere(part) && is_heard(part))
-        {
-            return Attempt::Waits(Vec::new());
-        }
-
-        // 2. Pay with advances, if the order may be decided alone and other sites do not answer (A2, A5, A13).
-        let is_cut_off = is_alone && silent.map_or(gives_up, |silent| !silent.is_empty());
-        let missed_sites = || silent.cloned().unwrap_or_else(|| self.unresponsive_sites(divided, waited));
-        if is_cut_off && missing.is_none() {
-            let usual = self.lend_now(bills).filter(|funding| funding.division.short.is_none());
-            let usual_division = usual.as_ref().map_or(here, |funding| &funding.division);
-            if let Some(plan) = self.plan_in_turn(divided, usual_division, &missed_sites(), silent) {
-                return Attempt::Approved(plan);
-            }
-            if let Some(Funding { division, advances }) = usual.filter(|funding| is_acceptable(&funding.division)) {
-                return self.plan(divided, &division, advances, silent);
-            }
-        }
-
-        // 3. Pay with the money that is here, if no more is expected.
-        if divided.can_pay() && (silent.is_some() || gives_up) && is_acceptable(here) {
-            return self.plan(divided, here, Vec::new(), silent);
-        }
-
-        // 4. Wait for the money of other sites, while it may still come.
-        if holds_out || !is_cut_off && silent.is_none() && !waited.has_asked_enough {
-            let wanted = [Some(anywhere), reached.as_ref()].into_iter().flatten();
-            let wanted = wanted.filter(|division| division.short.is_none() && missing.is_none());
-            let mut needs: Vec<_> = wanted.flat_map(Division::needs).collect();
-            let will_borrow = holds_out && self.can_borrow_rest_after_fetching(divided);
-            if (will_borrow || waited.is_hedging && here.is_partial) && !needs.is_empty() {
-                needs.extend(self.needs_for_whole_prices(bills));
-            }
-            return Attempt::Waits(largest_needs(needs));
-        }
-
-        // 5. Refuse, for a missing account or for lack of money.
-        let short = match &reached {
-            Some(reached) if silent.is_some() && !is_cut_off => reached,
-            _ => here,
-        };
-        let leg = missing.map(|(leg, _)| leg).or(short.short).unwrap_or_default();
-        let refusal = match missing {
-            Some((_, account)) => Refusal::UnknownAccount { account: *account },
-            None if is_cut_off => self.cut_off(divided, leg, short.total(leg), missed_sites()),
-            None => self.insufficient_funds(divided, short.total(leg), waited.not_heard, silent.is_none()),
-        };
-        let grounds = self.local.grounds(bills[leg].leg.payment.request.from, refusal);
-
-        let facts = match missing {
-            Some((_, account)) => {
-                Split { obstacle: self.obstacle_to_account(&grounds, !is_heard(account.whole())), ..Split::default() }
-            }
-            None => self.obstacle_to(bills[leg].leg, bills.len() > 1, &grounds),
-        };
-        let facts = Split { out_of_reach: self.left_out_of_reach(divided, here, leg, silent), ..facts };
-        Attempt::Refused { leg, grounds, facts: facts.into() }
-    }
-
-    /// Returns true if a till's order goes on waiting rather than be refused or paid in part (A10).
-    fn holds_out(&self, divided: &DividedOrder<'_>, silent: Option<&BTreeSet<NodeId>>, waited: Waited<'_>) -> bool {
-        let can_improve = || self.has_money_within_reach(divided) || self.can_borrow_rest_after_fetching(divided);
-        match waited.stage {
-            _ if waited.has_asked_enough => false,
-            // A connected site that has missed one collection may only be slow.
-            Stage::Patience | Stage::Budget => silent.is_none() || can_improve(),
-            Stage::Extension => can_improve(),
-            Stage::Over => false,
         }
     }
 
@@ -519,13 +431,6 @@ impl Judge<'_> {
 /// Returns the first leg that would pay more than its client may pay at a time.
 fn find_over_limit(DividedOrder { bills, anywhere, .. }: &DividedOrder<'_>) -> Option<usize> {
     (0..bills.len()).find(|leg| bills[*leg].leg.allowance.most.is_some_and(|most| anywhere.total(*leg) > most))
-}
-
-/// Keeps the largest need of each account. Later payers need more if the money of earlier ones is out of reach.
-fn largest_needs(mut needs: Vec<Need>) -> Vec<Need> {
-    needs.sort_by_key(|need| (need.account, std::cmp::Reverse(need.amount)));
-    needs.dedup_by_key(|need| need.account);
-    needs
 }
 
 #[cfg(test)]

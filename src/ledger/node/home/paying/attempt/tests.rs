@@ -2,6 +2,7 @@ mod card_sales;
 mod receipts;
 #[cfg(feature = "client")]
 mod same_request;
+mod situations;
 
 use std::sync::Arc;
 
