@@ -39,6 +39,17 @@ pub(super) struct TimeLimits {
     pub(super) hedge_at: Deadline,
 }
 
+/// The timers of a pending order. A timer that is not running is set to [`Deadline::NEVER`].
+#[derive(Clone, Copy)]
+enum Timer {
+    Deadline,
+    StageEnd,
+    Hedge,
+    MoveEnd,
+}
+
+const TIMERS: [Timer; 4] = [Timer::Deadline, Timer::StageEnd, Timer::Hedge, Timer::MoveEnd];
+
 /// An order that is neither approved nor refused yet.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(in crate::ledger::node::home) struct PendingOrder {
@@ -48,8 +59,7 @@ pub(in crate::ledger::node::home) struct PendingOrder {
     /// The earliest deadline among the order and its retries.
     pub(super) deadline: Deadline,
     pub(super) stages: Stages,
-    /// The end of the first stage on whose end the home has not acted yet.
-    stage_ends: Deadline,
+    timers: [Deadline; TIMERS.len()],
     /// The time from which the order asks all sites for its money, and no longer only the richest ones (S5).
     pub(super) hedge_at: Deadline,
     pub(super) is_hedging: bool,
@@ -61,13 +71,13 @@ pub(in crate::ledger::node::home) struct PendingOrder {
     pub(super) failed_rebalances: usize,
     /// True if the order waited for a payer's balance at this site to be opened. It then requests no reserve (S8).
     pub(super) has_new_part: bool,
-    /// The move that the order awaits, and the end of that wait. Meanwhile the order starts no collection (S13).
-    awaited: Option<(AwaitedMove, Deadline)>,
+    /// The move that the order awaits. Meanwhile the order starts no collection (S13).
+    awaited: Option<AwaitedMove>,
 }
 
 impl PendingOrder {
     pub(super) fn awaited_move(&self) -> Option<&AwaitedMove> {
-        self.awaited.as_ref().map(|(awaited, _)| awaited)
+        self.awaited.as_ref()
     }
 }
 
@@ -80,14 +90,8 @@ pub(in crate::ledger::node::home) struct PendingOrders {
     /// The amount that an order needs at this site, for each payer. Two orders can have the same payer and id here,
     /// because the need of a group may have the id of a leg that pays into the account.
     by_need: BTreeMap<(AccountId, TransferId, ArrivalNumber), Amount>,
-    /// Orders that have a deadline.
-    by_deadline: BTreeSet<(Deadline, ArrivalNumber)>,
-    /// Orders whose stage will end.
-    by_stage_end: BTreeSet<(Deadline, ArrivalNumber)>,
-    /// Orders that will start to hedge.
-    by_hedge: BTreeSet<(Deadline, ArrivalNumber)>,
-    /// Orders that await a move.
-    by_move_end: BTreeSet<(Deadline, ArrivalNumber)>,
+    /// The running timers of all orders, for each [`Timer`].
+    by_time: [BTreeSet<(Deadline, ArrivalNumber)>; TIMERS.len()],
     /// References and refunds of pending orders, so that no other order uses them.
     reserved: Reserved,
     last_number: ArrivalNumber,
@@ -111,7 +115,6 @@ impl PendingOrders {
     /// Adds an order, and reserves its ids, references and refunds.
     pub(super) fn insert(&mut self, order: AdmittedOrder<'static>, limits: TimeLimits) -> ArrivalNumber {
         let TimeLimits { deadline, stages, hedge_at } = limits;
-        let stage_ends = stages.patience_ends;
         self.last_number += 1;
         let number = self.last_number;
 
@@ -119,15 +122,13 @@ impl PendingOrders {
             self.by_id.insert((part.request.from, part.request.id), (number, leg));
             self.reserved.reserve(part);
         }
-        self.by_stage_end.extend((stage_ends < Deadline::NEVER).then_some((stage_ends, number)));
-        self.by_hedge.extend((hedge_at < Deadline::NEVER).then_some((hedge_at, number)));
 
         let pending = PendingOrder {
             order,
             waiters: Vec::new(),
             deadline: Deadline::NEVER,
             stages,
-            stage_ends,
+            timers: [Deadline::NEVER; TIMERS.len()],
             hedge_at,
             is_hedging: false,
             needs: Vec::new(),
@@ -138,7 +139,21 @@ impl PendingOrders {
         };
         self.orders.insert(number, pending);
         self.tighten_deadline(number, deadline);
+        self.set_timer(number, Timer::StageEnd, stages.patience_ends);
+        self.set_timer(number, Timer::Hedge, hedge_at);
         number
+    }
+
+    fn set_timer(&mut self, number: ArrivalNumber, timer: Timer, time: Deadline) {
+        self.debug_assert_pending(number);
+        let Some(pending) = self.orders.get_mut(&number) else { return };
+        let before = std::mem::replace(&mut pending.timers[timer as usize], time);
+        self.by_time[timer as usize].remove(&(before, number));
+        self.by_time[timer as usize].extend((time < Deadline::NEVER).then_some((time, number)));
+    }
+
+    fn first_due(&self, timer: Timer, now: Deadline) -> Option<ArrivalNumber> {
+        self.by_time[timer as usize].first().filter(|(time, _)| *time <= now).map(|(_, number)| *number)
     }
 
     /// Allocates an arrival number without an order. Only collections that begin after this call will cover the number.
@@ -170,9 +185,8 @@ impl PendingOrders {
             return;
         }
 
-        self.by_deadline.remove(&(pending.deadline, number));
         pending.deadline = deadline;
-        self.by_deadline.insert((deadline, number));
+        self.set_timer(number, Timer::Deadline, deadline);
     }
 
     /// Replaces the money that an order needs at this site.
@@ -192,23 +206,18 @@ impl PendingOrders {
 
     /// Lets an order await a move until a time.
     pub(super) fn await_move(&mut self, number: ArrivalNumber, awaited: AwaitedMove, until: Deadline) {
-        self.stop_awaiting_move(number);
-        if let Some(pending) = self.orders.get_mut(&number) {
-            pending.awaited = Some((awaited, until));
-            self.by_move_end.insert((until, number));
-        }
+        self.set_timer(number, Timer::MoveEnd, until);
+        self.orders.entry(number).and_modify(|pending| pending.awaited = Some(awaited));
     }
 
     pub(super) fn stop_awaiting_move(&mut self, number: ArrivalNumber) {
-        self.debug_assert_pending(number);
-        if let Some((_, until)) = self.orders.get_mut(&number).and_then(|pending| pending.awaited.take()) {
-            self.by_move_end.remove(&(until, number));
-        }
+        self.set_timer(number, Timer::MoveEnd, Deadline::NEVER);
+        self.orders.entry(number).and_modify(|pending| pending.awaited = None);
     }
 
     /// Returns an order whose move should have arrived by now.
     pub(super) fn first_overdue_move(&self, now: Deadline) -> Option<ArrivalNumber> {
-        self.by_move_end.first().filter(|(until, _)| *until <= now).map(|(_, number)| *number)
+        self.first_due(Timer::MoveEnd, now)
     }
 
     /// Records a collection after which an order still waits. `has_asked` is true if the other sites could have sent
@@ -225,16 +234,15 @@ impl PendingOrders {
     pub(in crate::ledger::node::home) fn remove(&mut self, number: ArrivalNumber) -> Option<PendingOrder> {
         self.debug_assert_pending(number);
         self.set_needs(number, &[]);
-        self.stop_awaiting_move(number);
+        for timer in TIMERS {
+            self.set_timer(number, timer, Deadline::NEVER);
+        }
         let pending = self.orders.remove(&number)?;
 
         for (_, part) in pending.order.parts() {
             self.by_id.remove(&(part.request.from, part.request.id));
             self.reserved.release(part);
         }
-        self.by_deadline.remove(&(pending.deadline, number));
-        self.by_stage_end.remove(&(pending.stage_ends, number));
-        self.by_hedge.remove(&(pending.hedge_at, number));
         for waiter in &pending.waiters {
             self.unanswered.remove_decided(waiter.ticket);
         }
@@ -251,27 +259,21 @@ impl PendingOrders {
 
     /// Removes an order whose deadline has passed.
     pub(super) fn pop_overdue(&mut self, now: Deadline) -> Option<PendingOrder> {
-        let (_, number) = self.by_deadline.first().copied().filter(|(deadline, _)| *deadline <= now)?;
-        self.remove(number)
+        self.remove(self.first_due(Timer::Deadline, now)?)
     }
 
     /// Moves the next order whose stage has ended to its next stage, and returns it.
     pub(super) fn start_next_stage(&mut self, now: Deadline) -> Option<ArrivalNumber> {
-        self.by_stage_end.first().filter(|(end, _)| *end <= now)?;
-        let (_, number) = self.by_stage_end.pop_first()?;
-
-        let pending = self.orders.get_mut(&number)?;
-        let (_, end) = pending.stages.at(now);
-        pending.stage_ends = end;
-        self.by_stage_end.extend((end < Deadline::NEVER).then_some((end, number)));
+        let number = self.first_due(Timer::StageEnd, now)?;
+        let (_, end) = self.orders.get(&number)?.stages.at(now);
+        self.set_timer(number, Timer::StageEnd, end);
         Some(number)
     }
 
     /// Marks the next order whose time to hedge has come, and returns it.
     pub(in crate::ledger::node::home) fn start_next_hedge(&mut self, now: Deadline) -> Option<ArrivalNumber> {
-        self.by_hedge.first().filter(|(hedge_at, _)| *hedge_at <= now)?;
-        let (_, number) = self.by_hedge.pop_first()?;
-        self.debug_assert_pending(number);
+        let number = self.first_due(Timer::Hedge, now)?;
+        self.set_timer(number, Timer::Hedge, Deadline::NEVER);
         self.orders.get_mut(&number)?.is_hedging = true;
         Some(number)
     }
@@ -354,7 +356,7 @@ impl PendingOrders {
 
     /// Returns true if an order or a client waits for the logs of other nodes.
     pub(super) fn needs_collection(&self) -> bool {
-        self.orders.len() > self.by_move_end.len() || !self.collection_waiters.is_empty()
+        self.orders.len() > self.by_time[Timer::MoveEnd as usize].len() || !self.collection_waiters.is_empty()
     }
 
     /// Returns true if only refunds of another shop's sales need money of this account (C6).
@@ -368,8 +370,7 @@ impl PendingOrders {
 
     /// Returns the next of all [`TimeLimits`], or the end of a wait for a move.
     pub(in crate::ledger::node::home) fn next_deadline(&self) -> Option<Deadline> {
-        let firsts = [&self.by_deadline, &self.by_stage_end, &self.by_hedge, &self.by_move_end].map(BTreeSet::first);
-        firsts.into_iter().flatten().map(|(time, _)| *time).min()
+        self.by_time.iter().filter_map(BTreeSet::first).map(|(time, _)| *time).min()
     }
 
     /// Returns the references and refunds that pending orders will use.

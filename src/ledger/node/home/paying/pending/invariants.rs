@@ -1,4 +1,4 @@
-//! The invariants of the pending orders. Debug builds compare the six indexes with the orders after each step.
+//! The invariants of the pending orders. Debug builds compare the indexes with the orders after each step.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -48,30 +48,11 @@ impl PendingOrders {
 
     /// R10, A2, S5, S13: each time limit has a timer, until the home has acted on it.
     fn assert_time_limits(&self) {
-        let mut by_deadline = BTreeSet::new();
-        let mut by_stage_end = BTreeSet::new();
-        let mut by_hedge = BTreeSet::new();
-        let mut by_move_end = BTreeSet::new();
-
-        for (&number, pending) in &self.orders {
-            if pending.deadline < Deadline::NEVER {
-                by_deadline.insert((pending.deadline, number));
-            }
-            if pending.hedge_at < Deadline::NEVER && !pending.is_hedging {
-                by_hedge.insert((pending.hedge_at, number));
-            }
-            if pending.stage_ends < Deadline::NEVER {
-                by_stage_end.insert((pending.stage_ends, number));
-            }
-            if let Some((_, until)) = pending.awaited {
-                by_move_end.insert((until, number));
-            }
+        for (timer, index) in self.by_time.iter().enumerate() {
+            let times = self.orders.iter().map(|(number, pending)| (pending.timers[timer], *number));
+            let running: BTreeSet<_> = times.filter(|(time, _)| *time < Deadline::NEVER).collect();
+            assert_eq!(*index, running, "invariant: by_time[{timer}] differs from the pending orders");
         }
-
-        assert_eq!(self.by_deadline, by_deadline, "invariant R10: by_deadline differs from the pending orders");
-        assert_eq!(self.by_stage_end, by_stage_end, "invariant A2: by_stage_end differs from the pending orders");
-        assert_eq!(self.by_hedge, by_hedge, "invariant S5: by_hedge differs from the pending orders");
-        assert_eq!(self.by_move_end, by_move_end, "invariant S13: by_move_end differs from the pending orders");
     }
 }
 
@@ -101,13 +82,10 @@ mod tests {
     #[test]
     fn a_missing_or_left_over_row_is_noticed_in_each_index() {
         type Swap = fn(&mut PendingOrders, &mut PendingOrders);
-        let swaps: [(&str, Swap); 6] = [
+        let swaps: [(&str, Swap); 3] = [
             ("by_id", |one, other| std::mem::swap(&mut one.by_id, &mut other.by_id)),
             ("by_need", |one, other| std::mem::swap(&mut one.by_need, &mut other.by_need)),
-            ("by_deadline", |one, other| std::mem::swap(&mut one.by_deadline, &mut other.by_deadline)),
-            ("by_stage_end", |one, other| std::mem::swap(&mut one.by_stage_end, &mut other.by_stage_end)),
-            ("by_hedge", |one, other| std::mem::swap(&mut one.by_hedge, &mut other.by_hedge)),
-            ("by_move_end", |one, other| std::mem::swap(&mut one.by_move_end, &mut other.by_move_end)),
+            ("by_time", |one, other| std::mem::swap(&mut one.by_time, &mut other.by_time)),
         ];
 
         for (index, swap) in swaps {
