@@ -46,7 +46,8 @@ use tracing::info;
 
 use crate::actors::board::{BankSummary, Board, ReadStatus};
 use crate::actors::ledger::{
-    ProposeChange, ReadAllowances, ShareBacklogs, UseAdvanceAlso, UseClock, UseFloats, UseSiteLimits, UseSteadyClock,
+    ProposeChange, ReadAllowances, ShareBacklogs, UseAdvanceAlso, UseClock, UseFloats, UseOverdrafts, UseSiteLimits,
+    UseSteadyClock,
 };
 use crate::actors::liaison::{IncomingShop, ToShopNetwork};
 use crate::actors::message::{
@@ -65,7 +66,7 @@ use crate::actors::shared::store_health::StoreHealth;
 use crate::actors::{LedgerActor, PersistenceActor, ProposerActor};
 use crate::ledger::{
     AdvanceAlso, Answer, Answers, Backlogs, Change, Deadline, Described, Float, Fork, Genesis, HomeLimits, Opening,
-    Order, Request, SiteAllowance, SiteLimits,
+    Order, Overdraft, Request, SiteAllowance, SiteLimits,
 };
 use crate::paxos::BlocksRequest;
 use crate::service::{ClientPorts, SlowOrders};
@@ -445,6 +446,12 @@ impl Node {
     #[doc(hidden)]
     pub fn advance_also(&self, also: AdvanceAlso) {
         self.ledger.do_send(UseAdvanceAlso(also));
+    }
+
+    /// Sets the accounts to which the floats lend although they lack the funds (A15).
+    #[doc(hidden)]
+    pub fn use_overdrafts(&self, overdrafts: Vec<Overdraft>) {
+        self.ledger.do_send(UseOverdrafts(overdrafts));
     }
 
     /// Sets the limits of the limited sites (T3). A `server::Server` takes them from its access file.

@@ -32,7 +32,7 @@ use crate::actors::shared::steady::SteadyClock;
 use crate::actors::shared::task::Task;
 use crate::actors::{Board, TcpNetwork};
 use crate::ledger::effect::HaltReason;
-use crate::ledger::{AdvanceAlso, Float, Genesis, LEVEL_BASELINE};
+use crate::ledger::{AdvanceAlso, Float, Genesis, LEVEL_BASELINE, Overdraft};
 use crate::service::listener::{Drain, ListenerActor};
 use crate::service::{ChainSearches, OwnClient, Service};
 use crate::store::redb::beside;
@@ -82,6 +82,8 @@ pub struct ServerConfig {
     pub floats: Vec<Float>,
     /// The orders that get advances besides the sales of ordinary accounts.
     pub advance_also: AdvanceAlso,
+    /// The accounts to which the floats lend although they lack the funds (A15).
+    pub overdrafts: Vec<Overdraft>,
     /// The names of the accounts whose money stays at a site without a vote when it is drained, such as `cash` (V8).
     pub kept_names: BTreeSet<String>,
     /// The addresses that the voters have told an earlier process (D4).
@@ -117,6 +119,7 @@ impl ServerConfig {
             room: Room::default(),
             floats: Vec::new(),
             advance_also: AdvanceAlso::default(),
+            overdrafts: Vec::new(),
             kept_names: BTreeSet::new(),
             voter_addresses: VoterAddresses::default(),
             voter_aliases: VoterAddresses::default(),
@@ -211,6 +214,7 @@ impl Server {
         };
         let mut node = Node::start(node, seams).await?;
         node.advance_also(config.advance_also);
+        node.use_overdrafts(config.overdrafts);
         let facts = config.access.as_ref().map(Access::facts).cloned().unwrap_or_default();
         prepare_for_clients(&mut node, &facts, config.kept_names).await;
         node.ledger.do_send(ReportSettling(network.clone().recipient()));

@@ -15,7 +15,7 @@ use paxos_banking::actors::liaison::ToShopNetwork;
 use paxos_banking::actors::message::{BankView, NodeEvent};
 use paxos_banking::cluster::RunningNode;
 use paxos_banking::entropy::Entropy;
-use paxos_banking::ledger::{AdvanceAlso, Float, Genesis, HomeLimits, SiteLimits};
+use paxos_banking::ledger::{AdvanceAlso, Float, Genesis, HomeLimits, Overdraft, SiteLimits};
 use paxos_banking::node::simulated::{self, ShopNews, SimulatedListener};
 use paxos_banking::node::{Node, NodeConfig, Seams, Timing};
 use paxos_banking::service::Service;
@@ -133,6 +133,7 @@ pub struct World {
     /// Floats of the nodes that advance money.
     floats: BTreeMap<NodeId, Vec<Float>>,
     advance_also: AdvanceAlso,
+    overdrafts: Vec<Overdraft>,
     /// Time that a process takes to end before a restart.
     pub shutdown_time: Rc<Cell<Duration>>,
 }
@@ -207,6 +208,7 @@ impl World {
             clocks: BTreeMap::new(),
             floats: BTreeMap::new(),
             advance_also: AdvanceAlso::default(),
+            overdrafts: Vec::new(),
             shutdown_time: Rc::default(),
         }
     }
@@ -243,6 +245,14 @@ impl World {
         self.advance_also = also;
         for running in self.running.values() {
             running.access.node.advance_also(also);
+        }
+    }
+
+    /// Sets an overdraft at all nodes, for their present processes and all later ones.
+    pub fn set_overdrafts(&mut self, setting: &str) {
+        self.overdrafts = vec![setting.parse().unwrap()];
+        for running in self.running.values() {
+            running.access.node.use_overdrafts(self.overdrafts.clone());
         }
     }
 
@@ -400,6 +410,9 @@ impl World {
         }
         if self.advance_also != AdvanceAlso::default() {
             node.node().advance_also(self.advance_also);
+        }
+        if !self.overdrafts.is_empty() {
+            node.node().use_overdrafts(self.overdrafts.clone());
         }
         let (own, outdated_sender) = (node.node().clone(), self.outdated_sender.clone());
         let shutdown_time = self.shutdown_time.clone();

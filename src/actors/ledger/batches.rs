@@ -20,6 +20,8 @@ pub(super) struct UnansweredBatch {
     pub(super) ids: Vec<TransferId>,
     /// Number of requests without an answer.
     pub(super) open: usize,
+    /// True if its plain transfers may get advances. A leg has that right in itself.
+    pub(super) may_borrow: bool,
     pub(super) reply_to: Recipient<Answers>,
 }
 
@@ -60,6 +62,10 @@ impl Batches {
 
         self.by_number.insert(self.last, batch);
         self.last
+    }
+
+    pub(super) fn may_borrow(&self, ticket: Ticket) -> bool {
+        self.by_number.get(&ticket.batch).is_some_and(|batch| batch.may_borrow)
     }
 
     /// Remembers which of these batches wait for funds. Call this when they were submitted to `home`.
@@ -133,7 +139,13 @@ mod tests {
         let (mut batches, recorder) = (Batches::default(), Recorder::new(tokio::time::pause));
         let (one, other) = (recorder.recipient::<Answers>(), recorder.recipient_named::<Answers>("B"));
         let numbers = [(&one, 10), (&other, 10), (&one, 20), (&one, 10)].map(|(reply_to, tag)| {
-            batches.open(UnansweredBatch { tag, ids: Vec::new(), open: 2, reply_to: reply_to.clone() })
+            batches.open(UnansweredBatch {
+                tag,
+                ids: Vec::new(),
+                open: 2,
+                may_borrow: false,
+                reply_to: reply_to.clone(),
+            })
         });
         assert_eq!(batches.numbers_by_tags(&one, &[10, 11]), BTreeSet::from([numbers[0], numbers[3]]));
         assert_eq!(batches.numbers_by_tags(&other, &[20, 10]), BTreeSet::from([numbers[1]]));

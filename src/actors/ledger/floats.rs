@@ -9,7 +9,7 @@ use tracing::{info, warn};
 
 use super::LedgerActor;
 use crate::actors::shared::advice::join_reasons;
-use crate::ledger::{AdvanceAlso, DebtsPage, Float, Home};
+use crate::ledger::{AdvanceAlso, DebtsPage, Float, Home, Overdraft};
 use crate::types::AccountId;
 
 /// Interval at which the Ledger checks that its floats can advance.
@@ -24,6 +24,11 @@ pub(crate) struct UseFloats(pub(crate) Vec<Float>);
 #[derive(Debug, ActixMessage)]
 #[rtype(result = "()")]
 pub(crate) struct UseAdvanceAlso(pub(crate) AdvanceAlso);
+
+/// Tells the Ledger which accounts may borrow without having the funds (A15).
+#[derive(Debug, ActixMessage)]
+#[rtype(result = "()")]
+pub(crate) struct UseOverdrafts(pub(crate) Vec<Overdraft>);
 
 /// Reads a page of the debts to an account. The answer is `None` if the account does not exist.
 #[derive(Debug, ActixMessage)]
@@ -43,7 +48,8 @@ pub(crate) struct ReadFloats(pub(crate) oneshot::Sender<Vec<DebtsPage>>);
 /// Returns why floats of this node make no advances, for its status and its log.
 pub(super) fn float_trouble(home: &Home) -> Option<String> {
     let faults = home.float_faults().map(|(float, fault)| format!("{float} advances nothing: {fault}"));
-    faults.fold(None, |all, next| join_reasons([all, Some(next)]))
+    let of_overdrafts = home.overdraft_faults().map(|(setting, fault)| format!("--overdraft {setting}: {fault}"));
+    faults.chain(of_overdrafts).fold(None, |all, next| join_reasons([all, Some(next)]))
 }
 
 impl Handler<UseFloats> for LedgerActor {
@@ -72,6 +78,14 @@ impl Handler<UseAdvanceAlso> for LedgerActor {
 
     fn handle(&mut self, UseAdvanceAlso(also): UseAdvanceAlso, _: &mut Context<Self>) {
         self.core.set_advance_also(also);
+    }
+}
+
+impl Handler<UseOverdrafts> for LedgerActor {
+    type Result = ();
+
+    fn handle(&mut self, UseOverdrafts(overdrafts): UseOverdrafts, _: &mut Context<Self>) {
+        self.core.set_overdrafts(overdrafts);
     }
 }
 

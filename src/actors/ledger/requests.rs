@@ -33,15 +33,16 @@ pub(super) struct SingleOrders {
 
 impl LedgerActor {
     /// Takes the order of a client's connection.
-    pub(super) fn gather(&mut self, submit: SubmitOrder, ctx: &mut Context<Self>) {
+    pub(super) fn gather(&mut self, submit: SubmitOrder, may_borrow: bool, ctx: &mut Context<Self>) {
         let is_single = matches!(&submit.order, Order::Legs { legs, .. } if legs.len() == 1);
         let may_wait = !self.turns.has_undecided() && self.outbox.held().answers < HELD_MAX && !self.is_stalled();
         if !is_single || !may_wait {
-            return self.handle(submit, ctx);
+            return self.take_order(submit, may_borrow, ctx);
         }
 
         let SubmitOrder { tag, order, reply_to } = submit;
-        let batch = self.batches.open(UnansweredBatch { tag, ids: log_requests(&order), open: 1, reply_to });
+        let batch =
+            self.batches.open(UnansweredBatch { tag, ids: log_requests(&order), open: 1, may_borrow, reply_to });
 
         if self.single_orders.legs.is_empty() {
             after_mailbox(ctx, Self::decide_gathered);
@@ -49,6 +50,36 @@ impl LedgerActor {
         if let Order::Legs { mut legs, .. } = order {
             self.single_orders.legs.append(&mut legs);
             self.single_orders.tickets.push(Ticket { batch, index: 0 });
+        }
+    }
+
+    /// Queues plain transfers for their turn, and decides any other order at once.
+    fn take_order(&mut self, submit: SubmitOrder, may_borrow: bool, ctx: &mut Context<Self>) {
+        let SubmitOrder { tag, order, reply_to } = submit;
+        if order.is_empty() {
+            return;
+        }
+
+        // Sales that were gathered arrived earlier, so they are decided first.
+        self.decide_gathered(ctx);
+
+        let ids = log_requests(&order);
+        let batch =
+            self.batches.open(UnansweredBatch { tag, ids, open: order.len(), may_borrow, reply_to: reply_to.clone() });
+
+        match order {
+            // Clients send thousands of these, so they take turns. A batch that keeps its order needs one step.
+            Order::Transfers(requests, until) if until != Deadline::AT_ONCE => {
+                self.turns.push(batch, requests, until, reply_to);
+                self.decide_with_others(ctx);
+            }
+            order => {
+                // The earlier transfers of the client come first, even if it is not their turn.
+                let earlier =
+                    self.turns.take_all_of(&reply_to, |_| matches!(order, Order::Legs { .. } | Order::Transfers(..)));
+                self.decide_transfers(&Vec::from(earlier), ctx);
+                self.decide_order(batch, &order, ctx);
+            }
         }
     }
 
@@ -115,7 +146,7 @@ impl LedgerActor {
             self.batches.reject(requests.into_iter().map(|(ticket, ..)| ticket), &Answer::Busy);
         } else {
             self.update_time();
-            let effects = self.core.submit_until(requests);
+            let effects = self.core.submit_borrowing(requests, &|ticket| self.batches.may_borrow(ticket));
             self.batches.note_unfunded(undecided.iter().map(|requests| requests.batch), &self.core);
             self.clocks.record_untimely(&mut self.core);
             self.enqueue(effects, ctx);
@@ -194,31 +225,8 @@ fn log_request(order: &Order, index: usize) {
 impl Handler<SubmitOrder> for LedgerActor {
     type Result = ();
 
-    fn handle(&mut self, SubmitOrder { tag, order, reply_to }: SubmitOrder, ctx: &mut Context<Self>) {
-        if order.is_empty() {
-            return;
-        }
-
-        // Sales that were gathered arrived earlier, so they are decided first.
-        self.decide_gathered(ctx);
-
-        let ids = log_requests(&order);
-        let batch = self.batches.open(UnansweredBatch { tag, ids, open: order.len(), reply_to: reply_to.clone() });
-
-        match order {
-            // Clients send thousands of these, so they take turns. A batch that keeps its order needs one step.
-            Order::Transfers(requests, until) if until != Deadline::AT_ONCE => {
-                self.turns.push(batch, requests, until, reply_to);
-                self.decide_with_others(ctx);
-            }
-            order => {
-                // The earlier transfers of the client come first, even if it is not their turn.
-                let earlier =
-                    self.turns.take_all_of(&reply_to, |_| matches!(order, Order::Legs { .. } | Order::Transfers(..)));
-                self.decide_transfers(&Vec::from(earlier), ctx);
-                self.decide_order(batch, &order, ctx);
-            }
-        }
+    fn handle(&mut self, submit: SubmitOrder, ctx: &mut Context<Self>) {
+        self.take_order(submit, false, ctx);
     }
 }
 
@@ -253,7 +261,8 @@ impl Handler<StopWaiting> for LedgerActor {
         // Requests that wait for their turn are decided first, because the client needs their outcome.
         let undecided = self.turns.take_all_of(&reply_to, |batch| batches.contains(&batch));
         self.update_time();
-        let mut effects = self.core.submit_until(undecided.iter().flat_map(Undecided::requests));
+        let requests = undecided.iter().flat_map(Undecided::requests);
+        let mut effects = self.core.submit_borrowing(requests, &|ticket| self.batches.may_borrow(ticket));
         self.clocks.record_untimely(&mut self.core);
 
         effects.extend(self.core.stop_waiting(&batches));

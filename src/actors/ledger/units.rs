@@ -40,6 +40,8 @@ pub struct SubmitChecked {
     pub submit: SubmitOrder,
     /// The number of further units that the check knew.
     pub units_known: usize,
+    /// True if the order has plain transfers, and their client has the right to advances (A15).
+    pub may_borrow: bool,
 }
 
 impl Handler<AddUnit> for LedgerActor {
@@ -68,12 +70,12 @@ impl Handler<FindAccountOf> for LedgerActor {
 impl Handler<SubmitChecked> for LedgerActor {
     type Result = ();
 
-    fn handle(&mut self, SubmitChecked { submit, units_known }: SubmitChecked, ctx: &mut Context<Self>) {
+    fn handle(&mut self, SubmitChecked { submit, units_known, may_borrow }: SubmitChecked, ctx: &mut Context<Self>) {
         let units = self.core.bank().units();
         let is_outdated = units.further().len() > units_known
             && submit.order.transfers().any(|(request, _)| units.position_of(request.from) > units_known);
         if !is_outdated {
-            return self.gather(submit, ctx);
+            return self.gather(submit, may_borrow, ctx);
         }
         // The client retries, and its connection checks the order again.
         let busy = (0..).map(|index| (Ticket { batch: 0, index }, Answer::Busy)).take(submit.order.len());
@@ -88,7 +90,8 @@ impl LedgerActor {
     pub(super) fn decide_before_new_unit(&mut self, ctx: &mut Context<Self>) {
         self.decide_gathered(ctx);
         let undecided = self.turns.take_all();
-        let effects = self.core.submit_until(undecided.iter().flat_map(Undecided::requests));
+        let requests = undecided.iter().flat_map(Undecided::requests);
+        let effects = self.core.submit_borrowing(requests, &|ticket| self.batches.may_borrow(ticket));
         self.clocks.record_untimely(&mut self.core);
         self.enqueue(effects, ctx);
     }

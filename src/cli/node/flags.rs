@@ -12,7 +12,7 @@ use crate::cli::CommandFailure;
 use crate::cli::redis_login::RedisLogin;
 pub(in crate::cli) use crate::input::address::{address, peer};
 use crate::input::genesis_file;
-use crate::ledger::{AdvanceAlso, Float, Genesis};
+use crate::ledger::{AdvanceAlso, Float, Genesis, Overdraft};
 use crate::store::StoreAddress;
 use crate::types::{AccountId, Amount, Hash, NodeId, Unit, UnitWord};
 
@@ -123,6 +123,18 @@ pub(in crate::cli) struct NodeFlags {
     #[arg(long, value_name = "holds,packs", env = "PAXBANK_NODE_ADVANCE_ALSO", value_delimiter = ',',
           value_parser = advance_also)]
     pub advance_also: Vec<AdvanceAlso>,
+    /// Accounts that may pay more than they have, and the most that each may owe, such as 'card-*@*=10.00'. A node with
+    /// --advance lends the missing amount, and the next top-up repays it. Repeat the flag for other accounts; the first
+    /// match counts. Must be the same at all nodes.
+    #[arg(
+        long = "overdraft",
+        id = "overdraft",
+        value_name = "CARDS=LIMIT",
+        env = "PAXBANK_NODE_OVERDRAFT",
+        value_delimiter = ',',
+        hide_short_help = true
+    )]
+    pub overdrafts: Vec<Overdraft>,
     /// Accounts, besides its floats, whose funds stay at a site without a vote when it stops. All other funds move to a
     /// voter, so that customers can spend them elsewhere.
     #[arg(long = "keep", id = "keep", value_name = "NAME", env = "PAXBANK_NODE_KEEP", value_delimiter = ',',

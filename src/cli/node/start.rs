@@ -99,6 +99,7 @@ pub(super) async fn start(
         room: Room { disk_use, free: Some(disk.free), little: Some(disk.little), ..Room::default() },
         floats: flags.floats,
         advance_also: super::flags::union_of(&flags.advance_also),
+        overdrafts: flags.overdrafts,
         kept_names: flags.kept_names.into_iter().collect(),
         voter_addresses,
         voter_aliases: kept.as_ref().map_or_default(KeptSettings::aliases),

@@ -308,6 +308,15 @@ impl Home {
         &mut self,
         requests: impl IntoIterator<Item = (Ticket, R, Deadline)>,
     ) -> Vec<Effect<HomeAction>> {
+        self.submit_borrowing(requests, &|_| false)
+    }
+
+    /// Like [`Home::submit_until`]. `may_borrow` returns true if the client of a ticket has the right to advances.
+    pub(crate) fn submit_borrowing<R: Borrow<Request>>(
+        &mut self,
+        requests: impl IntoIterator<Item = (Ticket, R, Deadline)>,
+        may_borrow: &dyn Fn(Ticket) -> bool,
+    ) -> Vec<Effect<HomeAction>> {
         if self.is_halted() {
             return Vec::new();
         }
@@ -334,7 +343,7 @@ impl Home {
                 let request: &Request = request.borrow();
                 prefetch_next_batch::<Request>(&request.id);
                 let accounts = self.local.accounts_at([&request.from, &request.to], *places);
-                self.decide_transfer(&mut step, ticket, request, deadline, accounts);
+                self.decide_transfer(&mut step, ticket, request, deadline, accounts, may_borrow);
             }
         }
 

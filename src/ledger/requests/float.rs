@@ -1,4 +1,5 @@
-//! Floats: the accounts out of which a site advances money (A5), and the list of what is owed to one.
+//! Floats: the accounts out of which a site advances money (A5), overdrafts (A15), and the list of what
+//! is owed to a float.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -6,8 +7,9 @@ use std::str::FromStr;
 
 use serde::{Deserialize, Serialize};
 
+use super::whole_balance::is_zero;
 use crate::ledger::entries::debts::Debt;
-use crate::types::{AccountId, Amount, AmountError, Height, NameError, SumError, Unit, UnitTable};
+use crate::types::{AccountId, AccountPattern, Amount, AmountError, Height, NameError, SumError, Unit, UnitTable};
 
 /// Stands for the limit of a site whose floats a node has never heard (A9).
 pub(crate) const UNKNOWN_LIMIT: Amount = Amount::new(u64::MAX);
@@ -27,6 +29,36 @@ enum Limit {
     MinorUnits(Amount),
     /// The value depends on the unit of the float, which a later block may name.
     Written(Box<str>),
+}
+
+impl Limit {
+    /// Returns `None` if the text is no amount in any unit.
+    fn parse(text: &str) -> Option<Self> {
+        let text = text.trim();
+        let is_amount = match text.parse::<Amount>() {
+            Ok(_) => true,
+            Err(AmountError::NotANumber(_)) => Unit::may_read(text),
+            Err(_) => false,
+        };
+        is_amount.then(|| Self::Written(text.into()))
+    }
+
+    fn in_unit_of(&self, account: AccountId, units: &UnitTable) -> Result<Amount, SumError> {
+        match self {
+            Self::MinorUnits(amount) => Ok(*amount),
+            // Settings have a decimal point, whatever the language of the machine.
+            Self::Written(text) => units.of(account).read_setting(text, text.contains('.')),
+        }
+    }
+}
+
+impl fmt::Display for Limit {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::MinorUnits(amount) => write!(f, "{amount}"),
+            Self::Written(text) => f.write_str(text),
+        }
+    }
 }
 
 /// The reason why a text is no [`Float`].
@@ -63,11 +95,7 @@ impl Float {
     /// # Errors
     /// [`SumError`] if the written limit is no amount in the unit of the float, or could mean two.
     pub fn limit(&self, units: &UnitTable) -> Result<Amount, SumError> {
-        match &self.limit {
-            Limit::MinorUnits(amount) => Ok(*amount),
-            // Settings have a decimal point, whatever the language of the machine.
-            Limit::Written(text) => units.of(self.account).read_setting(text, text.contains('.')),
-        }
+        self.limit.in_unit_of(self.account, units)
     }
 }
 
@@ -77,25 +105,57 @@ impl FromStr for Float {
     fn from_str(text: &str) -> Result<Self, FloatError> {
         let (account, limit) = text.split_once('=').ok_or(FloatError::Form)?;
         let account: AccountId = account.trim().parse()?;
-        let limit = limit.trim();
         if account.is_remote_part() {
             return Err(FloatError::Share);
         }
-        match limit.parse::<Amount>() {
-            Ok(_) => {}
-            Err(AmountError::NotANumber(_)) if Unit::may_read(limit) => {}
-            Err(_) => return Err(FloatError::Limit),
-        }
-        Ok(Self { account, limit: Limit::Written(limit.into()) })
+        Ok(Self { account, limit: Limit::parse(limit).ok_or(FloatError::Limit)? })
     }
 }
 
 impl fmt::Display for Float {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match &self.limit {
-            Limit::MinorUnits(amount) => write!(f, "{}={amount}", self.account),
-            Limit::Written(text) => write!(f, "{}={text}", self.account),
-        }
+        write!(f, "{}={}", self.account, self.limit)
+    }
+}
+
+/// The most that each of some accounts may borrow without having the funds (A15).
+///
+/// It is written `card-*@*=10.00`.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct Overdraft {
+    accounts: AccountPattern,
+    limit: Limit,
+}
+
+impl Overdraft {
+    pub(crate) fn matches(&self, account: AccountId) -> bool {
+        self.accounts.matches(account)
+    }
+
+    /// Returns the overdraft of a matching account, in a bank with these units.
+    pub(crate) fn limit(&self, units: &UnitTable, account: AccountId) -> Result<Amount, SumError> {
+        self.limit.in_unit_of(account, units)
+    }
+
+    /// Returns a name that the pattern matches, and that therefore has the unit of its accounts.
+    pub(crate) fn example(&self) -> Option<AccountId> {
+        self.accounts.to_string().replace('*', "x").parse().ok()
+    }
+}
+
+impl FromStr for Overdraft {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        let wrong = "an overdraft is ACCOUNTS=LIMIT, with a point before the decimals, such as 'card-*@*=10.00'";
+        let (accounts, limit) = text.split_once('=').ok_or(wrong)?;
+        Ok(Self { accounts: accounts.trim().parse()?, limit: Limit::parse(limit).ok_or(wrong)? })
+    }
+}
+
+impl fmt::Display for Overdraft {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}={}", self.accounts, self.limit)
     }
 }
 
@@ -148,7 +208,10 @@ pub struct DebtsPage {
     pub limit: Option<Amount>,
     /// The sum of all debts to the float.
     pub owed: Amount,
-    /// The number of these debts.
+    /// The portion of that sum that is within overdrafts (A15). Only the first page has it.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub overdrawn: Amount,
+    /// The number of all debts to the float.
     pub debtors: u64,
     /// The sum of the advances that this node has made out of the float since its start.
     pub advanced: Amount,
@@ -156,7 +219,7 @@ pub struct DebtsPage {
     pub repaid: Amount,
     /// The debts of this page, ordered by the accounts that owe.
     pub debts: Vec<Debt>,
-    /// The amounts of these debts that their accounts cannot cover, and that no refill will.
+    /// The amounts of these debts that their accounts cannot cover, and that no refill or overdraft will.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub uncovered: BTreeMap<AccountId, Amount>,
     /// The account after which the next page begins; `None` on the last page.
@@ -173,6 +236,7 @@ impl DebtsPage {
             balance,
             limit: None,
             owed: Amount::ZERO,
+            overdrawn: Amount::ZERO,
             debtors: 0,
             advanced: Amount::ZERO,
             repaid: Amount::ZERO,

@@ -2,12 +2,12 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::whole_balance::WholeBalance;
+use super::whole_balance::{WholeBalance, is_zero};
 use crate::ledger::entries::calendar::ZoneName;
 use crate::ledger::entries::details::Details;
 use crate::ledger::entries::encumbrances::HoldId;
 use crate::ledger::entries::entry::{AccountState, Action, Operation};
-use crate::types::{AccountId, Amount, TransferId};
+use crate::types::{AccountId, Amount, TransferId, sum};
 
 /// A payer or a payee of an order, as the deciding site knows it after its decision.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -25,6 +25,9 @@ pub struct ReceiptAccount {
     pub amount: Amount,
     /// See [`WholeBalance::available`].
     pub available: Amount,
+    /// The debts of the account and of the cards that it has replaced, which `available` already allows for.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub owed: Amount,
     /// True if the deciding site has no link with another site, at which the account may have paid since.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_incomplete: bool,
@@ -53,6 +56,7 @@ impl ReceiptAccount {
             is_customer: None,
             amount: Amount::ZERO,
             available: balance.available(),
+            owed: sum(balance.earlier_parts.iter().map(|part| part.owed).chain([balance.owed])),
             is_incomplete,
             state,
             is_expired,

@@ -101,7 +101,7 @@ pub struct PartBalance {
 }
 
 #[expect(clippy::trivially_copy_pass_by_ref, reason = "serde asks with a reference")]
-fn is_zero(amount: &Amount) -> bool {
+pub(super) fn is_zero(amount: &Amount) -> bool {
     *amount == Amount::ZERO
 }
 

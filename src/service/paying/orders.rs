@@ -185,11 +185,15 @@ impl Reads {
         }
     }
 
+    fn may_borrow(&self) -> bool {
+        self.is_granted(|grants, _| grants.advance)
+    }
+
     fn grant(&self, leg: &mut Leg) {
         leg.tells_balance = leg.tells_balance && leg.payers().all(|share| self.may_read(share.request.from.whole()));
         leg.tells_payee_balance =
             leg.tells_payee_balance && leg.shares().all(|share| self.may_read(share.request.to.whole()));
-        leg.allowance.may_borrow = self.is_granted(|grants, _| grants.advance);
+        leg.allowance.may_borrow = self.may_borrow();
         if leg.price.is_fixed() {
             return;
         }
@@ -355,8 +359,9 @@ impl ClientConnection {
         let ledger = &self.service.ports.orders;
         let units_known = self.calls.get(&slot).map_or(0, |call| call.units_known);
         let sent = order.and_then(|order| {
+            let may_borrow = matches!(order, Order::Transfers(..)) && self.caller.reads().may_borrow();
             let submit = SubmitOrder { tag: request_number(slot, 0), order, reply_to: ctx.address().recipient() };
-            match ledger.try_send(SubmitChecked { submit, units_known }) {
+            match ledger.try_send(SubmitChecked { submit, units_known, may_borrow }) {
                 Ok(()) => {}
                 // Sent even if the mailbox is full, because the window limits the open calls of each client.
                 Err(SendError::Full(submit)) => ledger.do_send(submit),

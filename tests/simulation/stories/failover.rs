@@ -5,6 +5,7 @@
 //! - `bounds`: what a float may lend under any faults.
 //! - `database`: the comparison with one database, which needs calls that do not overlap.
 //! - `pay_outs`: lists of payers with debts.
+//! - `overdrafts`: cards that may pay more than they have.
 //! - `payable`: the amount that a refusal offers.
 //! - `scenes`: scripted schedules with exact results.
 //! - `shop`: a lender that is a limited site.
@@ -12,6 +13,7 @@
 mod bounds;
 mod customers;
 mod database;
+mod overdrafts;
 mod pay_outs;
 mod payable;
 mod scenes;

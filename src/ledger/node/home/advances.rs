@@ -1,12 +1,14 @@
 //! Advances: small loans that let an offline site approve a sale (A5). If the site's chain shows that the customer has
 //! the money at another site, the site pays the missing amount out of its *float*, an account that it keeps for this
 //! purpose. The customer then owes that amount to the float, and `repay.rs` collects the debt. A site can choose to
-//! lend to holds and to pack accounts too. `obstacles.rs` explains why an order gets no advance.
+//! lend to holds and to pack accounts too. `obstacles.rs` explains why an order gets no advance, and `overdraft.rs`
+//! lends to customers who have no funds elsewhere.
 //!
 //! A *part* is the money of an account at one site, and the *whole* is the account that it belongs to. A *leg* is one
 //! payment, hold, charge, release or refund, and its *bill* lists the accounts that may pay it. A *unit* is a currency.
 
 mod obstacles;
+mod overdraft;
 mod repay;
 mod uncovered;
 
@@ -17,8 +19,9 @@ use super::own_entry::OwnEntry;
 use super::paying::bill::{Bill, Division, divide};
 use super::schedules::valid_credits;
 use crate::ledger::node::home::successors::CardLineage;
-use crate::ledger::{AdvanceAlso, DebtMark, DebtsPage, Details, Float, LEVEL_WITH_ADVANCES, Leg, Obstacle};
+use crate::ledger::{AdvanceAlso, DebtMark, DebtsPage, Details, Float, LEVEL_WITH_ADVANCES, Leg, Obstacle, Overdraft};
 use crate::types::{AccountId, Amount, SumError, TransferId, sum};
+pub(crate) use overdraft::OverdraftFault;
 pub(super) use repay::{DebtCover, Repayments};
 pub(super) use uncovered::uncovered_debts;
 
@@ -96,6 +99,8 @@ pub(crate) enum FloatFault {
 pub(super) struct Floats {
     configured: Vec<Float>,
     pub(super) also: AdvanceAlso,
+    /// The first one that matches an account counts.
+    pub(super) overdrafts: Vec<Overdraft>,
     advanced: BTreeMap<AccountId, Amount>,
     repaid: BTreeMap<AccountId, Amount>,
 }
@@ -242,11 +247,7 @@ impl Floats {
             return Amount::ZERO;
         }
 
-        // A node that has taken over another node's accounts can have several parts of one account (R18).
-        let lineage = CardLineage::of(local, payer);
-        let parts = local.usable_parts(local.bank.whole_of(payer)).chain(lineage.earlier_parts(local));
-        let owed = sum(parts.map(|(part, _)| local.own_debts().between(part, lender.float)));
-        backing_of(local, payer, funds).min(lender.limit.saturating_sub(owed.saturating_sub(funds.repaid)))
+        backing_of(local, payer, funds).min(room_within_limit(local, payer, lender, funds.repaid))
     }
 
     /// Returns the float for the unit of an account.
@@ -308,11 +309,13 @@ impl Floats {
             is_current: current.is_some(),
             limit: setting.and_then(|setting| setting.limit(local.bank.units()).ok()),
             owed,
+            overdrawn: if after.is_none() { self.overdrawn(local, all, float) } else { Amount::ZERO },
             debtors: debtors as u64,
             advanced: since_start(&self.advanced),
             repaid: since_start(&self.repaid),
             uncovered: debts
                 .iter()
+                .filter(|debt| !self.is_within_overdraft(local, debt.account))
                 .filter_map(|debt| Some((debt.account, uncovered::amount(local, debt.account, debt.amount)?)))
                 .collect(),
             debts,
@@ -320,6 +323,15 @@ impl Floats {
             ..page
         })
     }
+}
+
+/// Returns how much more a payer may owe a float, once it has `repaid` some of its debts.
+fn room_within_limit(local: &LocalBank, payer: AccountId, lender: Lender, repaid: Amount) -> Amount {
+    // A node that has taken over another node's accounts can have several parts of one account (R18).
+    let lineage = CardLineage::of(local, payer);
+    let parts = local.usable_parts(local.bank.whole_of(payer)).chain(lineage.earlier_parts(local));
+    let owed = sum(parts.map(|(part, _)| local.own_debts().between(part, lender.float)));
+    lender.limit.saturating_sub(owed.saturating_sub(repaid))
 }
 
 /// Returns the funds that back a loan to a payer. For a pack account, these are at most its valid credits, because the

@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::clock::SavedTime;
 use super::{Home, Lack, Untimely};
-use crate::ledger::{AdvanceAlso, AllowanceNotice, Backlogs, Block, Deadline, Float, SiteLimits};
+use crate::ledger::{AdvanceAlso, AllowanceNotice, Backlogs, Block, Deadline, Float, Overdraft, SiteLimits};
 use crate::types::NodeId;
 
 /// The time.
@@ -58,6 +58,11 @@ impl Home {
     /// Sets the orders that get advances besides the sales of ordinary accounts.
     pub(crate) fn set_advance_also(&mut self, also: AdvanceAlso) {
         self.floats.also = also;
+    }
+
+    /// Sets the accounts that may borrow without having the funds (A15).
+    pub(crate) fn set_overdrafts(&mut self, overdrafts: Vec<Overdraft>) {
+        self.floats.overdrafts = overdrafts;
     }
 
     /// Sets the names of the accounts whose money stays at this shop, besides its floats.

@@ -181,6 +181,7 @@ impl Home {
         request: &Request,
         deadline: Deadline,
         accounts: TransferAccounts,
+        may_borrow: &dyn Fn(Ticket) -> bool,
     ) {
         // The fast path of nearly all requests.
         if self.check_home(request).is_ok()
@@ -196,11 +197,12 @@ impl Home {
             return self.reply_approved(step, ticket, request.wait, seq, None);
         }
 
-        self.decide_as_leg(step, ticket, Leg::plain(*request, deadline));
+        self.decide_as_leg(step, ticket, Leg::plain(*request, deadline), may_borrow(ticket));
     }
 
     #[cold]
-    fn decide_as_leg(&mut self, step: &mut Step, ticket: Ticket, leg: Leg) {
+    fn decide_as_leg(&mut self, step: &mut Step, ticket: Ticket, mut leg: Leg, may_borrow: bool) {
+        leg.allowance.may_borrow = may_borrow;
         let waiter = Waiter::new(ticket, 0, &leg);
         self.decide(step, &[leg], &[waiter]);
     }

@@ -2,14 +2,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::advances::FloatFault;
+use super::advances::{FloatFault, OverdraftFault};
 use super::clock::SavedTime;
 use super::successors::CardLineage;
 use super::{Home, Tracing, holds, successors};
 use crate::ledger::requests::log_search::{LogExcerpt, LogQuery};
 use crate::ledger::{
     AccountState, AllowanceNotice, Answer, Backlogs, Bank, DebtsPage, Details, Entry, Extras, Found, Held, HoldId,
-    Operation, Pack, Past, Predecessor, Refill, Request, SiteAllowance, Unresolved, Used, WholeBalance, ZoneName,
+    Operation, Overdraft, Pack, Past, Predecessor, Refill, Request, SiteAllowance, Unresolved, Used, WholeBalance,
+    ZoneName,
 };
 use crate::types::{AccountId, Amount, NodeId, Seq, TransferId};
 
@@ -270,6 +271,11 @@ impl Home {
     /// Returns the floats of this node that can make no advances.
     pub(crate) fn float_faults(&self) -> impl Iterator<Item = (AccountId, FloatFault)> {
         self.is_ready().then(|| self.floats.faults(&self.local)).into_iter().flatten()
+    }
+
+    /// Returns the overdrafts that this node cannot grant, although it has a float for them.
+    pub(crate) fn overdraft_faults(&self) -> impl Iterator<Item = (&Overdraft, OverdraftFault)> {
+        self.is_ready().then(|| self.floats.overdraft_faults(&self.local)).into_iter().flatten()
     }
 
     /// Returns the floats of this node, and its other accounts that are owed money. The pages have no rows.

@@ -1,4 +1,5 @@
 mod failover;
+mod overdraft;
 mod payable;
 
 use std::sync::Arc;

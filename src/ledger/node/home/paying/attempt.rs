@@ -199,7 +199,7 @@ impl Judge<'_> {
     }
 
     /// Judges an order with one entry of a known amount. Returns `None` if the order lacks money and may have to stop
-    /// waiting, which only the general path can decide.
+    /// waiting or to overdraw, which only the general path can decide.
     fn attempt_simple(&self, Described { request, details, .. }: &Described, waited: Waited<'_>) -> Option<Attempt> {
         let accounts = self.local.find_accounts(request.from, request.to);
         match self.judge_request(request, Some(details), accounts) {
@@ -210,6 +210,7 @@ impl Judge<'_> {
             {
                 None
             }
+            Judgement::Lacks if self.may_need_overdraft(request) => None,
             Judgement::Lacks => {
                 let need = accounts.to.map(|_| Need { account: request.from, id: request.id, amount: request.amount });
                 Some(Attempt::Waits(need.into_iter().collect()))
@@ -217,10 +218,21 @@ impl Judge<'_> {
         }
     }
 
+    /// Returns true if a payer has an overdraft, and too little at all sites together.
+    fn may_need_overdraft(&self, &Request { from, amount, .. }: &Request) -> bool {
+        self.floats.overdraft_of(self.local, from).is_some()
+            && self.local.whole_spendable(from, &BTreeSet::new()) < amount
+    }
+
     /// Returns true if the chain shows money at connected sites with which the order would pass, and pay more than now.
-    fn has_money_within_reach(&self, DividedOrder { bills, here, missing, .. }: &DividedOrder<'_>) -> bool {
-        let connected = divide(self.local, bills, |payer| self.reachable(bills, payer, self.links.unheard()));
-        missing.is_none() && connected.short.is_none() && connected.amounts != here.amounts
+    fn has_money_within_reach(&self, divided @ DividedOrder { bills, here, missing, .. }: &DividedOrder<'_>) -> bool {
+        let unheard = self.links.unheard();
+        let connected = divide(self.local, bills, |payer| self.reachable(bills, payer, unheard));
+
+        // A customer does not wait for a site that may hang, only to make her overdraft smaller.
+        let would_pass =
+            connected.short.is_none() || self.is_enough(bills, &connected, unheard) && self.overdraw(divided).is_none();
+        missing.is_none() && would_pass && connected.amounts != here.amounts
     }
 
     /// Returns the entries for a division, unless the log has no room for them.

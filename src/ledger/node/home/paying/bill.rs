@@ -118,6 +118,13 @@ impl Division {
         sum(self.amounts.get(bill).into_iter().flatten().copied())
     }
 
+    /// Returns the short division of a single bill, after the payer at this position has added the missing amount.
+    pub(in crate::ledger::node::home) fn completed_by(&self, payer: usize, missing: Amount) -> Self {
+        let mut amounts = self.amounts.clone();
+        amounts[0][payer] = sum([amounts[0][payer], missing]);
+        Self { amounts, ..Self::default() }
+    }
+
     /// Returns the smallest starting balance with which each account can pay its amounts.
     pub(super) fn needs(&self) -> Vec<Need> {
         let need = |(account, balance): (&AccountId, &FreeMoney)| Need {

@@ -1,6 +1,8 @@
 //! Compares the price of a waiting order with the money that its payers have at all sites, as far as this home knows.
 //! Changes nothing.
 
+use std::collections::BTreeSet;
+
 use crate::ledger::node::home::paying::AdmittedOrder;
 use crate::ledger::node::home::paying::rules::Judge;
 use crate::ledger::{Leg, Price};
@@ -39,6 +41,7 @@ impl Judge<'_> {
         let takes_less = order.legs.iter().any(|leg| leg.manner.pays_part || is_pay_out(leg));
         let can_borrow_now = self.lend_now(&divided.bills).is_some_and(|funding| funding.division.short.is_none());
         let can_borrow = order.is_alone() && (can_borrow_now || self.can_borrow_rest_after_fetching(&divided));
-        if takes_less || can_borrow { Coverage::Unknown } else { Coverage::Short }
+        let can_overdraw = self.is_enough(&divided.bills, &divided.anywhere, &BTreeSet::new());
+        if takes_less || can_borrow || can_overdraw { Coverage::Unknown } else { Coverage::Short }
     }
 }

@@ -11,7 +11,7 @@ use std::collections::BTreeSet;
 use super::{DividedOrder, Plan, PlannedLeg};
 use crate::ledger::node::home::advances::{Funding, LocalFunds};
 use crate::ledger::node::home::paying::AdmittedOrder;
-use crate::ledger::node::home::paying::bill::{Bill, ZeroTransfers, divide};
+use crate::ledger::node::home::paying::bill::{Bill, Division, ZeroTransfers, divide};
 use crate::ledger::node::home::paying::rules::Judge;
 use crate::ledger::{Leg, Split};
 use crate::types::{AccountId, Amount, NodeId, sum};
@@ -74,6 +74,28 @@ impl Judge<'_> {
     /// Lends what the payers of an order lack at this site.
     pub(super) fn lend_now(&self, bills: &[Bill<'_>]) -> Option<Funding> {
         self.floats.lend_shortfall(self.local, bills, |payer| LocalFunds::now(self.local, payer))
+    }
+
+    /// Lends what the payers of an order lack at this site out of an overdraft (A15).
+    pub(super) fn overdraw(&self, divided: &DividedOrder<'_>) -> Option<Funding> {
+        if divided.missing.is_some() {
+            return None;
+        }
+        self.floats.overdraw(self.local, &divided.bills, &divided.here, |_| Amount::ZERO)
+    }
+
+    /// Returns true if an order passes with a division by the funds of all but the `silent` sites, if need be with an
+    /// overdraft. Only then are those funds worth fetching.
+    pub(super) fn is_enough(&self, bills: &[Bill<'_>], division: &Division, silent: &BTreeSet<NodeId>) -> bool {
+        if division.short.is_none() {
+            return true;
+        }
+
+        // An overdraft only replaces a refusal, so it must not delay an order that funds at silent sites would back.
+        let repaid = |payer| self.funds_after_fetching(bills, payer, silent).repaid;
+        let is_backed = || self.lend_now(bills).is_some_and(|funding| funding.division.short.is_none());
+        self.floats.overdraw(self.local, bills, division, repaid).is_some()
+            && !(bills[0].leg.manner.is_alone && is_backed())
     }
 
     /// Lends what the payers of an order will lack when all sites but the `silent` ones have sent their funds.

@@ -1,5 +1,5 @@
-//! Decides an order for which this site has too little, or for which money at other sites would count (R9, A2, A10).
-//! Changes nothing.
+//! Decides an order for which this site has too little, or for which money at other sites would count (R9, A2, A10,
+//! A15). Changes nothing.
 //!
 //! The decision depends on the order's [`Situation`], which says whether other sites may still send money. A
 //! *collection* gets the unsettled logs of all nodes, and a site that it misses is *silent*.
@@ -92,7 +92,11 @@ impl Judge<'_> {
             return Attempt::Waits(self.needs_of(&shortage));
         }
 
-        self.refuse(&shortage)
+        // The overdraft comes last, because only the wait shows the funds and the debts at other sites (A15).
+        match self.overdraw(divided) {
+            Some(Funding { division, advances }) => self.plan(divided, &division, advances, shortage.silent),
+            None => self.refuse(&shortage),
+        }
     }
 
     fn assess<'a>(&self, divided: &'a DividedOrder<'a>, is_alone: bool, waited: Waited<'a>) -> Shortage<'a> {
@@ -101,9 +105,11 @@ impl Judge<'_> {
             .not_heard
             .map(|not_heard| divide(self.local, bills, |payer| self.reachable(bills, payer, not_heard)));
 
-        let brings_more =
-            |reached: &Division| missing.is_none() && reached.amounts != here.amounts && reached.short.is_none();
-        let silent = waited.not_heard.filter(|_| !reached.as_ref().is_some_and(brings_more));
+        let brings_more = |reached: &Division, not_heard: &BTreeSet<NodeId>| {
+            missing.is_none() && reached.amounts != here.amounts && self.is_enough(bills, reached, not_heard)
+        };
+        let silent =
+            waited.not_heard.filter(|not_heard| !reached.as_ref().is_some_and(|one| brings_more(one, not_heard)));
 
         Shortage {
             divided,
@@ -167,8 +173,10 @@ impl Judge<'_> {
             return Vec::new();
         }
 
-        let wanted = [Some(anywhere), shortage.reached.as_ref()].into_iter().flatten();
-        let mut needs: Vec<_> = wanted.filter(|division| division.short.is_none()).flat_map(Division::needs).collect();
+        let nobody = BTreeSet::new();
+        let wanted = [Some((anywhere, &nobody)), shortage.reached.as_ref().zip(shortage.waited.not_heard)];
+        let wanted = wanted.into_iter().flatten().filter(|(division, silent)| self.is_enough(bills, division, silent));
+        let mut needs: Vec<_> = wanted.flat_map(|(division, _)| division.needs()).collect();
 
         let will_borrow = shortage.holds_out && self.can_borrow_rest_after_fetching(shortage.divided);
         if (will_borrow || shortage.waited.is_hedging && here.is_partial) && !needs.is_empty() {
