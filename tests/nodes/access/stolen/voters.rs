@@ -108,7 +108,7 @@ async fn invited_voters_start_from_a_restore_file_but_never_follow_a_restore_una
 }
 
 #[tokio::test]
-async fn invite_writes_advance_also_keeps_it_and_says_that_the_shop_needs_the_file() {
+async fn invite_writes_lending_settings_keeps_them_and_says_that_the_shop_needs_the_file() {
     let mut office = empty_office();
     office.fails(&format!("{INIT} --name Admin"), "choose another").await;
     office.ok(INIT).await;
@@ -129,6 +129,13 @@ async fn invite_writes_advance_also_keeps_it_and_says_that_the_shop_needs_the_fi
         assert_eq!(output.contains("Take north.toml to the shop"), must_be_carried, "{script}: {output}");
         let invitation = office.text("north.toml");
         assert_eq!(invitation.lines().find_map(|line| line.strip_prefix("advance-also = ")), setting, "{script}");
+    }
+
+    office.fails(&as_admin("paxbank invite keys north --overdraft 3.00"), "ACCOUNTS=LIMIT").await;
+    for (flag, setting) in [("'card-*@*=3.00'", Some(r#"["card-*@*=3.00"]"#)), ("none", None)] {
+        let output = office.ok(&as_admin(&format!("paxbank invite keys north --overdraft {flag}"))).await;
+        assert!(output.contains("Take north.toml to the shop"), "{output}");
+        assert_eq!(office.text("north.toml").lines().find_map(|line| line.strip_prefix("overdraft = ")), setting);
     }
     assert_eq!(office.text("keys/access.toml"), access);
 }

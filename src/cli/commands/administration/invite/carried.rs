@@ -5,12 +5,17 @@
 use clap::Args;
 use serde_json::{Value, json};
 
+use crate::ledger::Overdraft;
+
 #[derive(Args)]
 pub(super) struct CarriedFlags {
     /// Let the floats also lend to holds, to pack accounts, or to both. The word none ends that.
     #[arg(long, value_name = "holds,packs", value_delimiter = ',', value_parser = ["holds", "packs", "none"],
           hide_possible_values = true)]
     advance_also: Vec<String>,
+    /// Cards that may pay more than they have, such as 'card-*@*=10.00', as at the voters. The word none ends that.
+    #[arg(long, value_name = "CARDS=LIMIT", value_delimiter = ',', hide_short_help = true)]
+    overdraft: Vec<String>,
 }
 
 impl CarriedFlags {
@@ -24,6 +29,17 @@ impl CarriedFlags {
                 return Err("--advance-also takes either none, or holds and packs.".to_owned());
             }
             words => settings.push(("advance-also", json!(words))),
+        }
+
+        match &self.overdraft[..] {
+            [] => {}
+            [word] if word == "none" => settings.push(("overdraft", Value::Null)),
+            texts => {
+                for text in texts {
+                    text.parse::<Overdraft>().map_err(|why| format!("--overdraft {text}: {why}"))?;
+                }
+                settings.push(("overdraft", json!(texts)));
+            }
         }
         Ok(settings)
     }
