@@ -35,6 +35,12 @@ tests:
         values: "86400x20"
       - series: 'paxbank_float_owed_amount{float="float@B", instance="b"}'
         values: "700x70"
+      - series: 'paxbank_float_overdrawn_amount{float="float@B", instance="b"}'
+        values: "699x70"
+      - series: 'paxbank_float_owed_amount{float="float@D", instance="d"}'
+        values: "700x70"
+      - series: 'paxbank_float_overdrawn_amount{float="float@D", instance="d"}'
+        values: "700x70"
       - series: 'paxbank_float_owed_amount{float="float@C", instance="c"}'
         values: "700x30 0 700x39"
       - series: 'paxbank_float_limit_amount{float="float@B", instance="b"}'
@@ -191,6 +197,10 @@ tests:
         values: "500x9 50x70"
       - series: 'paxbank_site_float_owed_amount{site="north", float="float@north", instance="A"}'
         values: "0x9 450x70"
+      - series: 'paxbank_site_float_owed_amount{site="north", float="pts-float@north", instance="A"}'
+        values: "30x79"
+      - series: 'paxbank_site_float_overdrawn_amount{site="north", float="pts-float@north", instance="A"}'
+        values: "30x79"
       - series: 'paxbank_site_second_box{site="north", instance="B"}'
         values: "_x10 1x70"
       - series: 'paxbank_site_box_waits{site="north", instance="A"}'

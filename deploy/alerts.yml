@@ -124,7 +124,9 @@ groups:
           summary: "{{ $labels.instance }} has found an order that two sites both paid"
           advice: Look up the reference in the node's log. paxbank find --reference then prints the refund command.
       - alert: PaxbankAdvancesOpen
-        expr: last_over_time(paxbank_float_owed_amount[10m]) > 0
+        expr: >-
+          last_over_time(paxbank_float_owed_amount[10m]) > 0
+          unless last_over_time(paxbank_float_owed_amount[10m]) <= last_over_time(paxbank_float_overdrawn_amount[10m])
         for: 1h
         labels: { severity: warning }
         annotations:
@@ -323,6 +325,8 @@ groups:
       - alert: PaxbankShopAdvancesOpen
         expr: >-
           max by (job, site, float) (last_over_time(paxbank_site_float_owed_amount[10m]) > 0
+          unless last_over_time(paxbank_site_float_owed_amount[10m])
+          <= last_over_time(paxbank_site_float_overdrawn_amount[10m])
           and on (job, site, instance) bottomk by (job, site) (1, last_over_time(paxbank_site_report_age_seconds[10m])))
         for: 1h
         labels: { severity: warning }

@@ -56,6 +56,7 @@ def order(number: str, *words: str) -> Request:
         case "load", card, amount:
             return prepare.load_card(card, int(amount), reference=number)
         case "pay", cards, amount:
+            # A partial payment never uses an overdraft. If your cards have one, leave `up_to` out.
             return prepare.pay(cards.split(","), "sales", int(amount), reference=number, up_to=True)
         case "refund", sale, amount, *payers:
             return prepare.refund(sale, int(amount), payer=payers or None, reference=number, up_to=True)
@@ -131,7 +132,8 @@ def print_receipt(result: Answer) -> None:
         if card.customer or (card.customer is None and card.account.startswith("card")):
             change = -card.amount if card.side == "from" else card.amount
             valid = f", valid through {card.valid_through}" if card.valid_through else ""
-            print(f"{card.account}: {change:+}, has {'about ' if card.incomplete else ''}{card.available}{valid}")
+            debt = f", owes {card.owed}" if card.owed and not card.available else ""
+            print(f"{card.account}: {change:+}, has {'about ' if card.incomplete else ''}{card.available}{debt}{valid}")
 
 
 def unfinished_sale(request: Request) -> str | None:

@@ -52,7 +52,12 @@ impl Reporter {
 
     /// Returns the present report. While the Ledger does not answer, its floats are those of the `last` one.
     async fn read(&self, last: Option<&SiteReport>) -> Option<SiteReport> {
-        let figures = |page: &DebtsPage| FloatReport { balance: page.balance, limit: page.limit, owed: page.owed };
+        let figures = |&DebtsPage { balance, limit, owed, overdrawn, .. }: &DebtsPage| FloatReport {
+            balance,
+            limit,
+            owed,
+            overdrawn,
+        };
         let floats = match timeout(CHECK_INTERVAL, self.monitor.floats()).await {
             Ok(Some(pages)) => pages.iter().map(|page| (page.float, figures(page))).collect(),
             _ => last.map_or_default(|last| last.floats.clone()),

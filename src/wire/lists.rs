@@ -153,7 +153,7 @@ pub struct ListedAccount {
     pub zone: Option<ZoneName>,
 }
 
-fn is_zero(amount: &Amount) -> bool {
+pub(super) fn is_zero(amount: &Amount) -> bool {
     *amount == Amount::ZERO
 }
 

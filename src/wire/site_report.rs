@@ -83,6 +83,9 @@ pub struct FloatReport {
     pub limit: Option<Amount>,
     /// The sum of the open advances.
     pub owed: Amount,
+    /// The portion of that sum that is within overdrafts (A15).
+    #[serde(default, skip_serializing_if = "super::lists::is_zero")]
+    pub overdrawn: Amount,
 }
 
 impl SiteReport {

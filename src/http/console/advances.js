@@ -195,7 +195,7 @@ function debtList(floats, query) {
 export function advances(root, { query, site }) {
     const content = el('div');
     root.append(el('h1', {}, 'Advances'), el('p', { class: 'hint' },
-        'An offline site can lend a customer what she has at other sites, out of its float. It collects the debt automatically when it reconnects, unless her card is frozen or closed.'), content);
+        'A site can lend a customer out of its float, against her funds at unreachable sites or within her overdraft. It collects the debt automatically, unless her card is frozen or closed.'), content);
     keepTrying(content, async () => {
         const { all: floats } = await findFloats(site, (await ask('/v1/status')).nodes);
         put(content, floats.length ? debtList(floats, query)

@@ -106,6 +106,7 @@ interface ReceiptAccount extends AccountCondition {
     side?: 'from' | 'to';
     amount_text?: string;
     available_text: string;
+    owed_text?: string;
     total_text?: string;
     valid_through?: string;
 }
@@ -274,6 +275,7 @@ interface Debts {
     float: string;
     balance_text: string;
     owed_text: string;
+    overdrawn_text?: string;
     limit_text?: string;
     debtors: number;
     as_of?: number;

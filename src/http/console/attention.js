@@ -137,11 +137,14 @@ const sitesOf = (floats) => list([...new Set(floats.map(({ float }) => nameAndHo
 function aboutFloats(floats, concerns) {
     const address = (/** @type {Debts[]} */ [{ float }]) => `#/advances?${new URLSearchParams({ float })}`;
 
-    const lenders = floats.filter(({ debtors }) => debtors > 0);
+    // Debts within overdrafts are normal, and need no attention.
+    const open = (/** @type {Debts} */ debts) => BigInt(debts.owed_text) - BigInt(debts.overdrawn_text ?? 0);
+    const lenders = floats.filter((debts) => open(debts) > 0n);
     const advances = [...new Set(lenders.map(({ float }) => unitName(float)))].map((unit) => {
         const some = lenders.filter(({ float }) => unitName(float) === unit);
-        const owed = sum(some.reduce((total, debts) => total + BigInt(debts.owed_text), 0n), some[0].float);
-        const customers = count(some.reduce((total, { debtors }) => total + debtors, 0), 'customer');
+        const owed = sum(some.reduce((total, debts) => total + open(debts), 0n), some[0].float);
+        const debtors = some.reduce((total, debts) => total + debts.debtors, 0);
+        const customers = some.some((debts) => debts.overdrawn_text) ? 'Besides overdrafts,' : count(debtors, 'customer');
         return item('waits', `${owed} in open advances`, `${customers} at ${sitesOf(some)}`, address(some));
     });
 

@@ -306,10 +306,11 @@ impl Numbers {
 
     fn floats(&self, encoder: &mut DescriptorEncoder<'_>) -> fmt::Result {
         type Read = fn(&DebtsPage) -> Option<u64>;
-        const GAUGES: [(&str, &str, Read); 4] = [
+        const GAUGES: [(&str, &str, Read); 5] = [
             ("float_balance_amount", "Money that a float has left for advances", |float| Some(float.balance.units())),
             ("float_limit_amount", "The most that one customer may owe a float", |float| Some(float.limit?.units())),
             ("float_owed_amount", "Sum of the open advances of a float", |float| Some(float.owed.units())),
+            ("float_overdrawn_amount", "Open advances within overdrafts", |float| Some(float.overdrawn.units())),
             ("float_debtors", "Accounts that owe a float money", |float| Some(float.debtors)),
         ];
         const COUNTERS: [(&str, &str, Read); 2] = [

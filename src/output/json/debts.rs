@@ -35,7 +35,13 @@ pub(crate) struct FloatJson {
     owed: Amount,
     /// `owed` as a text.
     owed_text: Digits,
-    /// The number of these debts.
+    /// The portion of `owed` that is within overdrafts. Only the first page has it, and only if it is not 0.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    overdrawn: Option<Amount>,
+    /// `overdrawn` as a text.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    overdrawn_text: Option<Digits>,
+    /// The number of all debts to the float.
     debtors: u64,
     /// The unit of the amounts. Absent for the bank's own unit.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -45,6 +51,7 @@ pub(crate) struct FloatJson {
 impl From<&FromNode<DebtsPage>> for FloatJson {
     fn from(FromNode { node, told }: &FromNode<DebtsPage>) -> Self {
         let DebtsPage { float, height, is_current, balance, limit, owed, debtors, .. } = *told;
+        let overdrawn = (told.overdrawn > Amount::ZERO).then_some(told.overdrawn);
         Self {
             float,
             node: *node,
@@ -56,6 +63,8 @@ impl From<&FromNode<DebtsPage>> for FloatJson {
             limit_text: limit.map(Digits),
             owed,
             owed_text: Digits(owed),
+            overdrawn,
+            overdrawn_text: overdrawn.map(Digits),
             debtors,
             unit: UnitJson::further_of(float),
         }

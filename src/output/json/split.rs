@@ -130,6 +130,12 @@ pub(crate) struct ReceiptAccountJson {
     pub(crate) available: Amount,
     /// `available` as a text.
     available_text: Digits,
+    /// The debts of the account, such as its overdraft, which `available` already allows for. Absent if there are none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) owed: Option<Amount>,
+    /// `owed` as a text.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    owed_text: Option<Digits>,
     /// Present if a site is unreachable, at which the account may have paid since.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(crate) incomplete: bool,
@@ -153,6 +159,7 @@ pub(crate) struct ReceiptAccountJson {
 impl From<&ReceiptAccount> for ReceiptAccountJson {
     fn from(row: &ReceiptAccount) -> Self {
         let &ReceiptAccount { account, amount, available, expires_ms, replaced_by, .. } = row;
+        let owed = (row.owed > Amount::ZERO).then_some(row.owed);
         Self {
             account,
             side: if row.is_payer { Side::From } else { Side::To },
@@ -161,6 +168,8 @@ impl From<&ReceiptAccount> for ReceiptAccountJson {
             amount_text: Digits(amount),
             available,
             available_text: Digits(available),
+            owed,
+            owed_text: owed.map(Digits),
             incomplete: row.is_incomplete,
             state: Some(row.state).filter(|state| !state.is_open()),
             expired: row.is_expired,

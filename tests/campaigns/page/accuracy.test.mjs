@@ -379,10 +379,10 @@ test('partitions', async (test) => {
             await says(atC.locator('.said:not(.past) .warning'), words);
         };
 
-        await serve('Check a balance', {}, /^The card owes 5\.00\sEUR for an offline sale\. The balance already allows for that\.$/);
-        await serve('Top up', { Amount: '2' }, /^The card has repaid 2\.00\sEUR for an offline sale\. It still owes 3\.00/);
+        await serve('Check a balance', {}, /^The card owes 5\.00\sEUR for an earlier sale\. The balance already allows for that\.$/);
+        await serve('Top up', { Amount: '2' }, /^The card has repaid 2\.00\sEUR for an earlier sale\. It still owes 3\.00/);
         await check(atC, 'debt-top-up');
-        await serve('Top up', { Amount: '10' }, /^The card has repaid 3\.00\sEUR for an offline sale\.$/);
+        await serve('Top up', { Amount: '10' }, /^The card has repaid 3\.00\sEUR for an earlier sale\.$/);
         await serve('Check a balance', {}, /^The card has repaid 3\.00/);
 
         // The card's home lists its holds, and has not heard C.

@@ -13,6 +13,7 @@ mod lost_cards;
 #[cfg(target_os = "linux")]
 mod nat;
 mod needs;
+mod overdrafts;
 mod paid_twice;
 pub mod parts;
 mod pay_outs;

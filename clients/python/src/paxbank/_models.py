@@ -33,6 +33,8 @@ class ReceiptAccount(Model):
     side: str
     amount: int
     available: int
+    owed: int = 0
+    """The debts, such as an overdraft, which `available` already allows for."""
     customer: bool | None = None
     incomplete: bool = False
     """True if `available` is approximate, because a site of the account is unreachable."""

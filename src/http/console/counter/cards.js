@@ -95,6 +95,15 @@ export function balanceOn(outcome, card) {
 }
 
 /**
+ * Returns the debt of a card after an order, or '' if its funds cover it, or if the answer does not show it.
+ * @type {(outcome: Partial<Outcome>, card: string) => string}
+ */
+export function debtOn(outcome, card) {
+    const row = rowOf(outcome, card);
+    return row?.owed_text && row.available_text === '0' ? sum(row.owed_text, card) : '';
+}
+
+/**
  * Returns the word and the name by which a result or a receipt calls an account. Only a card's name is a secret.
  * @type {(account: string, prefixes: string[], shopAccounts?: string[]) => [string, string]}
  */

@@ -6,7 +6,7 @@ import { endText, packValidity } from '../expiry.js';
 import { moment, sum, wholeOf } from '../format.js';
 import { isGeneratedReference, timeOf } from '../ids.js';
 import { nameAndHome } from '../rights.js';
-import { balanceOn, captionOf, isBlocked, maskedCard, rowOf, withoutNumbers } from './cards.js';
+import { balanceOn, captionOf, debtOn, isBlocked, maskedCard, rowOf, withoutNumbers } from './cards.js';
 import { hasPrefix } from './scanner.js';
 
 /** @typedef {'from' | 'to'} Side */
@@ -186,6 +186,7 @@ function cardLines(approval, side, card, caption) {
         [...caption, 'section'],
         ['Amount', accountsOn(approval, side).length > 1 && sum(shareOf(approval, side, card), card)],
         ['Balance', balanceOn(approval, card)],
+        ['Owed', debtOn(approval, card)],
         ['Valid through', rowOf(approval, card)?.valid_through],
     ];
 }

@@ -8,7 +8,7 @@ import { packValidity, validityText } from '../expiry.js';
 import { list, moment, sentence, sum } from '../format.js';
 import { timeOf } from '../ids.js';
 import { refusal } from '../refusal.js';
-import { cardLines, isBlocked, isCard, maskedCard, maskedCards, rowOf, shopAccountsOf } from './cards.js';
+import { cardLines, debtOn, isBlocked, isCard, maskedCard, maskedCards, rowOf, shopAccountsOf } from './cards.js';
 import { accountsOn, isLoad, isPaidInCash, isPartlyPaidOut, shareOf, toSuccessors } from './receipt.js';
 
 /** @typedef {(order: Counter.Order, outcome: Outcome, setup: Counter.Setup) => Counter.Message} Wording */
@@ -345,8 +345,8 @@ export function balanceResult(card, balance, setup) {
  */
 export function debtText(card, repaid, owed) {
     const rest = owed > 0n ? ` It still owes ${sum(owed, card)}.` : '';
-    if (repaid > 0n) return `The card has repaid ${sum(repaid, card)} for an offline sale.${rest}`;
-    return owed > 0n ? `The card owes ${sum(owed, card)} for an offline sale. The balance already allows for that.` : undefined;
+    if (repaid > 0n) return `The card has repaid ${sum(repaid, card)} for an earlier sale.${rest}`;
+    return owed > 0n ? `The card owes ${sum(owed, card)} for an earlier sale. The balance already allows for that.` : undefined;
 }
 
 /**
@@ -382,7 +382,8 @@ function fundsOf(outcome, card) {
     if (!row) return '';
 
     const validity = row.valid_through && !row.expired ? `, valid through ${row.valid_through}` : '';
-    return `${row.incomplete ? 'about ' : ''}${sum(row.available_text, card)} available${validity}`;
+    const debt = debtOn(outcome, card);
+    return `${row.incomplete ? 'about ' : ''}${sum(row.available_text, card)} available${debt && ` (${debt} owed)`}${validity}`;
 }
 
 /**

@@ -33,10 +33,11 @@ const FIGURES: [Gauge<SiteReport, f64>; 9] = [
     }),
 ];
 
-const FLOATS: [Gauge<FloatReport, Amount>; 3] = [
+const FLOATS: [Gauge<FloatReport, Amount>; 4] = [
     ("site_float_balance_amount", "Money that a shop's float has left for advances", |float| Some(float.balance)),
     ("site_float_limit_amount", "The most that one customer may owe a shop's float", |float| float.limit),
     ("site_float_owed_amount", "Sum of the open advances of a shop's float", |float| Some(float.owed)),
+    ("site_float_overdrawn_amount", "A shop's open advances within overdrafts", |float| Some(float.overdrawn)),
 ];
 
 /// A value of a shop, with a second label in some metrics.
