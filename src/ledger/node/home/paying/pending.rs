@@ -118,7 +118,7 @@ impl PendingOrders {
         self.last_number += 1;
         let number = self.last_number;
 
-        for (leg, part) in order.parts() {
+        for (leg, part) in order.shares() {
             self.by_id.insert((part.request.from, part.request.id), (number, leg));
             self.reserved.reserve(part);
         }
@@ -239,7 +239,7 @@ impl PendingOrders {
         }
         let pending = self.orders.remove(&number)?;
 
-        for (_, part) in pending.order.parts() {
+        for (_, part) in pending.order.shares() {
             self.by_id.remove(&(part.request.from, part.request.id));
             self.reserved.release(part);
         }
@@ -294,7 +294,7 @@ impl PendingOrders {
 
     /// Returns the requests of all pending orders in the order of their arrival.
     pub(in crate::ledger::node::home) fn requests(&self) -> impl Iterator<Item = Request> {
-        self.orders.values().flat_map(|pending| pending.order.parts()).map(|(_, part)| part.request)
+        self.orders.values().flat_map(|pending| pending.order.shares()).map(|(_, part)| part.request)
     }
 
     /// Returns the numbers of all pending orders in the order of their arrival.
@@ -307,7 +307,7 @@ impl PendingOrders {
         &self,
         matches: impl Fn(&Described) -> bool,
     ) -> Vec<ArrivalNumber> {
-        let matching = self.orders.iter().filter(|(_, pending)| pending.order.parts().any(|(_, part)| matches(part)));
+        let matching = self.orders.iter().filter(|(_, pending)| pending.order.shares().any(|(_, part)| matches(part)));
         matching.map(|(number, _)| *number).collect()
     }
 

@@ -11,7 +11,7 @@ use crate::ledger::node::effect::{Effect, Record};
 use crate::ledger::node::home::tests::{approved, node, start, ticket};
 use crate::ledger::node::home::{Home, HomeAction, HomeLimits, HomeStart, Lack};
 use crate::ledger::requests::past::{Source, Used};
-use crate::ledger::requests::split::refund_part_id;
+use crate::ledger::requests::split::refund_entry_id;
 use crate::ledger::{
     AccountState, Action, Answers, Bank, Block, Candidate, Change, Deadline, Genesis, LEVEL_WITH_UNIT, LogOffer, Logs,
     Manner, Memory, Operation, PayerBalance, Value, Wait,
@@ -143,7 +143,7 @@ impl Till {
     /// Returns the payer and the amount of each unsettled entry.
     fn log(&self) -> Vec<String> {
         let text = |(from, _, amount): (AccountId, AccountId, Amount)| format!("{} {amount}", from.name());
-        self.home.log().map(|operation| text(operation.parts())).collect()
+        self.home.log().map(|operation| text(operation.triplet())).collect()
     }
 
     /// Returns the amount that A gives to B for a later payment there, which needs all that alice has at A.
@@ -180,7 +180,7 @@ fn alone(id: u128, payers: &str, price: u64) -> Leg {
 
 impl Leg {
     fn with(mut self, change: impl Fn(&mut Described)) -> Self {
-        self.parts_mut().for_each(change);
+        self.shares_mut().for_each(change);
         self
     }
 
@@ -575,7 +575,7 @@ fn l16_a_refund_does_not_take_the_id_of_another_payment() {
     let mut till = Till::at_level(crate::ledger::LEVEL_WITH_ADVANCES);
     assert!(is_approved(&till.pay(&fixed(1, "card@A,alice@A", 35))));
     let payment = fixed(2, "shop@A", 100).with(|Described { request, .. }| {
-        request.id = refund_part_id(3.into(), 1);
+        request.id = refund_entry_id(3.into(), 1);
         request.to = account("bob@B");
     });
     let refund = fixed(3, "card@A,alice@A", 20).with(|Described { request, details, past, .. }| {
