@@ -9,7 +9,7 @@ use crate::types::AccountId;
 use crate::wire::client::{CallBody, ReplyBody};
 
 impl Client {
-    /// Lists up to `count` open debts to a *float*, the account out of which an offline site advances money. `after` is
+    /// Lists up to `count` open debts to a *float*, the account out of which a site advances money. `after` is
     /// [`DebtsPage::next`] of the previous page, or `None` for the first page.
     ///
     /// The float's home site answers if it can. Other nodes know only the advances and repayments that are settled.

@@ -49,7 +49,7 @@ pub(in crate::http) struct FloatDebts {
 
 /// Lists the unpaid advances of a float.
 ///
-/// An offline site advances money from its float, and collects it after it reconnects.
+/// A site advances money from its float while it is offline, or as an overdraft, and collects it later.
 #[utoipa::path(
     tag = "accounts",
     params(("account" = AccountId, Path, description = "The float."), DebtsParams),
