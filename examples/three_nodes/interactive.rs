@@ -17,7 +17,7 @@ use paxos_banking::ledger::{Answer, Genesis, Opening, Request, Wait};
 use paxos_banking::node::{Node, NotRunning};
 use paxos_banking::render::{nodes_text, opening_text, settled_json, settled_text, transfer_text};
 use paxos_banking::store::StoreAddress;
-use paxos_banking::types::{AccountId, Height, NodeId, TransferId};
+use paxos_banking::types::{AccountId, Height, NodeId, TransferId, UnitTable};
 use serde_json::{Value, json};
 use tokio::sync::Notify;
 use tokio::time::timeout;
@@ -129,7 +129,7 @@ impl Interactive {
         let what = transfer_text(from, to, amount);
         let block = view.height.next();
         if spendable < amount && view.spendable.contains_key(&from) {
-            self.say(&format!("  {}", round_text(from, to, amount, spendable, block)));
+            self.say(&format!("  {}", round_text(from, to, amount, spendable, block, &UnitTable::default())));
         } else if settled {
             self.say(&format!("  {what:<10} {home} runs Paxos to settle the payment in block {block}"));
         }

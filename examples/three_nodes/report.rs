@@ -11,7 +11,7 @@ use paxos_banking::node::Node;
 use paxos_banking::render::{
     balances_json, balances_text, block_json, entry_json, genesis_json, refusal_json, transfer_text,
 };
-use paxos_banking::types::{AccountId, Amount, Height, NodeId, TransferId};
+use paxos_banking::types::{AccountId, Amount, Height, NodeId, TransferId, UnitTable};
 use serde_json::{Value, json};
 
 use crate::bank::Bank;
@@ -109,7 +109,7 @@ impl Decided {
 
     pub fn sentence(&self) -> String {
         let Transfer { from, to, amount } = self.transfer;
-        let outcome = decision_text(&self.answer, Some((from, self.spendable)));
+        let outcome = decision_text(&self.answer, Some((from, self.spendable)), &UnitTable::default());
         format!("{:<10} {outcome}", transfer_text(from, to, amount))
     }
 
@@ -150,7 +150,7 @@ pub fn node_json(view: &BankView) -> Value {
 /// Describes the blocks after a height, and the balances after them.
 pub async fn settled_lines(bank: &Bank, node: NodeId, after: Height, view: &BankView) -> Result<Vec<String>> {
     let blocks = bank.chain(node, after).await?;
-    let mut lines: Vec<_> = blocks.iter().map(|block| settles_text(block)).collect();
+    let mut lines: Vec<_> = blocks.iter().map(|block| settles_text(block, &UnitTable::default())).collect();
     if !blocks.is_empty() {
         lines.push(format!("Balances: {}.", balances_text(&view.settled)));
     }
@@ -160,7 +160,7 @@ pub async fn settled_lines(bank: &Bank, node: NodeId, after: Height, view: &Bank
 /// Describes the outcome of a transfer or an opening, with advice if it is unknown.
 pub fn outcome_text(answer: Option<&Answer>, id: TransferId, spendable: Option<(AccountId, Amount)>) -> String {
     match answer {
-        Some(answer) => decision_text(answer, spendable),
+        Some(answer) => decision_text(answer, spendable, &UnitTable::default()),
         None => format!("unknown: no decision has arrived. Look it up with: outcome {id}"),
     }
 }

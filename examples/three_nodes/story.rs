@@ -9,7 +9,7 @@ use paxos_banking::actors::narration::{message_text, round_text, start_text};
 use paxos_banking::ledger::Genesis;
 use paxos_banking::render::balances_text;
 use paxos_banking::store::StoreAddress;
-use paxos_banking::types::{AccountId, Amount, Height, NodeId};
+use paxos_banking::types::{AccountId, Amount, Height, NodeId, UnitTable};
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
@@ -111,7 +111,10 @@ impl Story {
         let view = self.bank.view(home).await?;
         let spendable = view.spendable.get(&from).copied().unwrap_or_default();
         if spendable < amount {
-            self.say(&format!("  {}", round_text(from, to, amount, spendable, view.height.next())));
+            self.say(&format!(
+                "  {}",
+                round_text(from, to, amount, spendable, view.height.next(), &UnitTable::default())
+            ));
         }
         Ok(view.height)
     }

@@ -252,12 +252,12 @@ impl AccountSheet {
     pub fn genesis(&self, nodes: &BTreeSet<NodeId>) -> Result<Genesis, GenesisError> {
         let own = nodes.iter().map(|node| (AccountId::of_node(*node), Amount::ZERO));
         let opening = own.chain(self.accounts.iter().copied());
-        Genesis::with_units(nodes.iter().copied(), opening, &UnitTable::with_current(UnitTable::clone))
+        Genesis::with_units(nodes.iter().copied(), opening, &UnitTable::current())
     }
 
     /// Returns the text of a genesis file with the same accounts.
     pub fn toml(&self, nodes: &BTreeSet<NodeId>) -> String {
-        let units = UnitTable::with_current(UnitTable::clone);
+        let units = UnitTable::current();
         let mut text = beginning(nodes, &units);
         let mut line = |account: AccountId, amount: Amount, comment: String| {
             // Writing to a string cannot fail.

@@ -29,7 +29,7 @@ pub use crate::output::json::event::{PaymentEvent, PaymentFeed};
 use crate::output::json::{self, OutcomeJson};
 use crate::service::{ClientConnection, Gone, Service};
 use crate::store::index::{IndexThread, ReferenceFilter};
-use crate::types::{AccountId, Height, TransferId};
+use crate::types::{AccountId, Height, TransferId, UnitTable};
 use crate::wire::access::rights::Grants;
 use crate::wire::client::Failure;
 use crate::wire::shortcut::{Shortcut, SocketEnds};
@@ -275,5 +275,5 @@ pub fn share_time(node: &Node, board: &Addr<Board>) {
 
 /// Returns the events of `paxbank follow --payments` and of webhooks for a block.
 pub fn feed(block: &Block) -> impl Iterator<Item = Value> {
-    PaymentFeed::new(&[], None).read(block, 0).into_iter().map(|event| event.to_json())
+    PaymentFeed::new(&[], None).read(block, 0).into_iter().map(|event| event.to_json(&UnitTable::default()))
 }

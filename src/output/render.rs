@@ -2,6 +2,8 @@
 //!
 //! A *remote part* is the money of an account at another site than its home. A *replay* is a node's chain that was
 //! verified from the genesis on.
+//!
+//! Functions without a parameter for units print amounts in the current units, so only commands may call them.
 
 mod reasons;
 mod schedules;
@@ -30,12 +32,17 @@ use crate::output::json::{self, HeldMoney, OutcomeCode};
 #[doc(hidden)]
 pub use crate::types::names::nodes_text;
 use crate::types::text::printable;
-use crate::types::{AccountId, Amount, Hash, Height, NodeId, Unit};
+use crate::types::{AccountId, Amount, Hash, Height, NodeId, Unit, UnitTable};
 
 /// Returns the details of a payment as text that follows the payment: ` for R-1042 (thank you)`.
 ///
 /// References and notes come from strangers, so invisible characters and control characters are escaped.
 pub(crate) fn details_text(details: Option<&Details>) -> String {
+    UnitTable::with_current(|units| details_text_in(details, units))
+}
+
+/// Like [`details_text`], in these units.
+pub(crate) fn details_text_in(details: Option<&Details>, units: &UnitTable) -> String {
     let Some(details) = details else { return String::new() };
     let reference = details.reference.as_deref().map(|text| format!(" for {}", printable(text)));
     let refund = details.refund_of.map(|id| format!(" refund of {id}"));
@@ -49,7 +56,7 @@ pub(crate) fn details_text(details: Option<&Details>) -> String {
     let paid_to = details.paid_to.as_ref().map(|payee| format!(" [paid to {payee}]"));
     let due = details.due.map(|mark| format!(" [{}]", mark.name()));
     let schedule = details.schedule.as_deref().filter(|schedule| **schedule != Schedule::Load(End::OF_ADVANCES));
-    let schedule = schedule.map(|schedule| format!(" [{}]", schedules::schedule_text(schedule)));
+    let schedule = schedule.map(|schedule| format!(" [{}]", schedules::schedule_text(schedule, units)));
     let marks = [debt, due, schedule, replaces, successor, paid_to];
     [reference, refund, until, hold].into_iter().chain(marks).chain([note, metadata]).flatten().collect()
 }
@@ -92,7 +99,7 @@ pub fn block_text(block: &Block) -> String {
     let count: usize = block.runs().iter().map(|run| run.operations.len()).sum();
     let entry = |(entry, _, details): (Entry, _, _)| entry_text(&entry) + &details_text(details);
     let mut shown: Vec<_> = block.entries().take(ENTRIES_SHOWN).map(entry).collect();
-    shown.extend(change_text(block));
+    shown.extend(change_text(block, &UnitTable::current()));
     if count > ENTRIES_SHOWN {
         shown.push(format!("and {} more", count - ENTRIES_SHOWN));
     }
@@ -100,7 +107,7 @@ pub fn block_text(block: &Block) -> String {
 }
 
 /// Describes the change to the cluster that a block makes, if any.
-pub(crate) fn change_text(block: &Block) -> Option<String> {
+pub(crate) fn change_text(block: &Block, units: &UnitTable) -> Option<String> {
     Some(match block.change()? {
         Change::Level(level) => format!("format level {level} from here on"),
         Change::Replace(replacement) => format!("{} has a new store from here on", replacement.node),
@@ -119,7 +126,7 @@ pub(crate) fn change_text(block: &Block) -> Option<String> {
         Change::FurtherUnit(further) => format!("the unit is {further} from here on"),
         Change::Expiry(rule) => format!("from here on, {}", schedules::rule_text(rule)),
         Change::Supply(more) => {
-            let [added, after] = [more.added(), more.after].map(|amount| Unit::of(more.to).show(amount));
+            let [added, after] = [more.added(), more.after].map(|amount| units.of(more.to).show(amount));
             format!("{added} more on {}: {after} in all from here on", more.to)
         }
     })
@@ -231,9 +238,14 @@ pub fn entries(block: &Block) -> impl Iterator<Item = Entry> {
 /// transfer between the sites of one account.
 #[doc(hidden)]
 pub fn transfer_text(from: AccountId, to: AccountId, amount: Amount) -> String {
+    UnitTable::with_current(|units| transfer_text_in(from, to, amount, units))
+}
+
+/// Like [`transfer_text`], in these units.
+pub(crate) fn transfer_text_in(from: AccountId, to: AccountId, amount: Amount, units: &UnitTable) -> String {
     let payer = from.whole();
     let payee = to.whole();
-    let amount = Unit::of(from).show(amount);
+    let amount = units.of(from).show(amount);
     if from != to && payer == payee {
         return format!("move {payer} {amount} from {} to {}", from.home(), to.home());
     }
@@ -263,13 +275,18 @@ pub fn action_text(entry: &Entry) -> String {
 }
 
 pub(crate) fn action_text_of(action: &Action) -> String {
+    UnitTable::with_current(|units| action_text_in(action, units))
+}
+
+/// Like [`action_text_of`], in these units.
+pub(crate) fn action_text_in(action: &Action, units: &UnitTable) -> String {
     match *action {
-        Action::Transfer { from, to, amount } => transfer_text(from, to, amount),
+        Action::Transfer { from, to, amount } => transfer_text_in(from, to, amount, units),
         Action::Open { account } => format!("open {}", account_text(account)),
         Action::Hold { from, to, amount: Amount::ZERO } => {
             format!("release {}→{}{}", from.whole(), to.whole(), site_text(" at ", from))
         }
-        Action::Hold { from, to, amount } => format!("hold {}", transfer_text(from, to, amount)),
+        Action::Hold { from, to, amount } => format!("hold {}", transfer_text_in(from, to, amount, units)),
         Action::Set { account, state: AccountState::Open } => format!("reopen {}", account_text(account)),
         Action::Set { account, state: AccountState::Frozen } => format!("freeze {}", account_text(account)),
         Action::Set { account, state: AccountState::Closed } => format!("close {}", account_text(account)),
@@ -278,15 +295,28 @@ pub(crate) fn action_text_of(action: &Action) -> String {
 
 /// Returns an entry with its origin and number as text: `A:1 A→C 20`.
 pub fn entry_text(entry: &Entry) -> String {
-    format!("{}:{} {}", entry.origin, entry.seq, action_text(entry))
+    UnitTable::with_current(|units| entry_text_in(entry, units))
+}
+
+/// Like [`entry_text`], in these units.
+pub(crate) fn entry_text_in(entry: &Entry, units: &UnitTable) -> String {
+    format!("{}:{} {}", entry.origin, entry.seq, action_text_in(&entry.operation.action, units))
 }
 
 /// Returns balances by account as text: `A 80, B 100, alice@A at B 5`.
 #[doc(hidden)]
 pub fn balances_text<'a>(balances: impl IntoIterator<Item = (&'a AccountId, &'a Amount)>) -> String {
+    UnitTable::with_current(|units| balances_text_in(balances, units))
+}
+
+/// Like [`balances_text`], in these units.
+pub(crate) fn balances_text_in<'a>(
+    balances: impl IntoIterator<Item = (&'a AccountId, &'a Amount)>,
+    units: &UnitTable,
+) -> String {
     balances
         .into_iter()
-        .map(|(account, amount)| format!("{} {}", account_text(*account), Unit::of(*account).show(*amount)))
+        .map(|(account, amount)| format!("{} {}", account_text(*account), units.of(*account).show(*amount)))
         .collect::<Vec<_>>()
         .join(", ")
 }

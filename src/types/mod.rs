@@ -17,6 +17,7 @@ mod ballot;
 #[doc(hidden)]
 pub mod codec;
 pub(crate) mod currency;
+mod current_units;
 pub mod entropy;
 mod hash;
 pub(crate) mod mask;

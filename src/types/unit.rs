@@ -1,6 +1,4 @@
 //! The unit of the bank's money, and amounts as people write them. Programs use whole numbers of the smallest part.
-//!
-//! A process that works with one bank sets that bank's units once, like a locale. They are called its *current* units.
 
 mod reading;
 
@@ -13,9 +11,7 @@ pub use self::reading::SumError;
 use super::amount::Amount;
 use super::currency::decimals_of;
 use super::hash::Hasher;
-use super::names::AccountId;
 use super::number::DecimalMark;
-use super::unit_table::UnitTable;
 
 /// Longest name of a unit, in letters.
 const NAME_MAX: usize = 8;
@@ -49,16 +45,6 @@ impl Unit {
     /// Returns true if the bank has no unit.
     pub fn is_none(&self) -> bool {
         *self == Self::NONE
-    }
-
-    /// Returns the unit of an account in the bank that this process works with.
-    pub(crate) fn of(account: AccountId) -> Self {
-        UnitTable::with_current(|units| units.of(account))
-    }
-
-    /// Returns the own unit of the bank that this process works with, for texts about no account.
-    pub(crate) fn current() -> Self {
-        UnitTable::with_current(UnitTable::own)
     }
 
     /// Returns the name, or an empty text for [`Unit::NONE`].

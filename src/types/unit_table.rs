@@ -1,11 +1,9 @@
 //! The units of a bank: its own, and further ones for points or stock. The name of an account determines its unit (U1).
 //!
-//! Each further unit has a *word*, with which the names of its accounts begin: `pts` in `pts-alice@A`. The *current*
-//! units are those in which this process reads and prints amounts.
+//! Each further unit has a *word*, with which the names of its accounts begin: `pts` in `pts-alice@A`.
 
 use std::fmt;
 use std::str::FromStr;
-use std::sync::{PoisonError, RwLock};
 
 use serde::{Deserialize, Serialize};
 
@@ -16,10 +14,6 @@ pub const FURTHER_UNITS_MAX: usize = 100;
 
 /// Longest word of a unit. `paxbank restore` may cut a name to 10 bytes, which keeps the word and its hyphen.
 const WORD_BYTES_MAX: usize = 8;
-
-/// The units in which this process reads and prints amounts, like a locale. A program that uses several banks sets
-/// none, and uses the smallest parts.
-static PROCESS_UNITS: RwLock<UnitTable> = RwLock::new(UnitTable::new(Unit::NONE));
 
 /// The word before the first hyphen in the names of a unit's accounts: `pts` for `pts-alice@A`.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -243,21 +237,6 @@ impl UnitTable {
     /// Returns true if money can move between these accounts (U2).
     pub(crate) fn is_one_unit(&self, from: AccountId, to: AccountId) -> bool {
         self.position_of(from) == self.position_of(to)
-    }
-
-    /// Calls `read` with the units in which this process reads and prints amounts.
-    pub(crate) fn with_current<T>(read: impl FnOnce(&Self) -> T) -> T {
-        read(&PROCESS_UNITS.read().unwrap_or_else(PoisonError::into_inner))
-    }
-
-    /// Makes this process read and print amounts in these units.
-    pub(crate) fn make_current(&self) {
-        PROCESS_UNITS.write().unwrap_or_else(PoisonError::into_inner).clone_from(self);
-    }
-
-    /// Adds what this table knows to the units of this process. Its source may be a node that lacks blocks.
-    pub(crate) fn add_to_current(&self) {
-        PROCESS_UNITS.write().unwrap_or_else(PoisonError::into_inner).learn(self);
     }
 
     /// Adds what another table of the same bank knows.

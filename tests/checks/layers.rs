@@ -154,3 +154,79 @@ fn the_concerns_of_a_home_do_not_know_the_home() {
         }
     }
 }
+
+/// Returns a file's code without its comments and its unit tests.
+fn code_of(file: &Path) -> String {
+    let text = fs::read_to_string(file).unwrap();
+    let lines = text.lines().take_while(|line| !line.ends_with("mod tests {"));
+    lines.filter(|line| !line.trim_start().starts_with("//")).collect::<Vec<_>>().join("\n")
+}
+
+/// Returns true if the code has this name or path as a whole, and not as a field or a local variable with a type.
+fn mentions(code: &str, name: &str) -> bool {
+    let is_word = |c: char| c.is_alphanumeric() || c == '_';
+    code.match_indices(name).any(|(at, _)| {
+        let (before, after) = (&code[..at], &code[at + name.len()..]);
+        let is_field = after.starts_with(": ") || before.ends_with('.') && !after.starts_with('(');
+        !before.ends_with(is_word) && !after.starts_with(is_word) && !is_field
+    })
+}
+
+/// Returns the functions in these files that mention one of the `names`, directly or through each other. Panics if a
+/// method does, because a search cannot follow calls of methods, such as those of `Display` or `Serialize`.
+fn functions_that_reach(names: &[&str], files: &[PathBuf]) -> BTreeSet<String> {
+    let texts: Vec<_> = files.iter().map(|file| code_of(file)).collect();
+    let items = || texts.iter().flat_map(|code| code.split_inclusive("\n}"));
+
+    let mut found = BTreeSet::<String>::new();
+    loop {
+        let known = found.clone();
+        for item in items() {
+            let Some((head, rest)) = item.split_once("fn ") else { continue };
+            if names.iter().copied().chain(known.iter().map(String::as_str)).any(|name| mentions(rest, name)) {
+                assert!(!mentions(head, "impl"), "a method reads the current units: {item}");
+                found.insert(rest.split(['(', '<']).next().unwrap().to_owned());
+            }
+        }
+        if found == known {
+            return found;
+        }
+    }
+}
+
+#[test]
+fn the_core_and_the_node_do_not_reach_the_current_units() {
+    let readers = ["Unit::of", "Unit::current", "UnitTable::current", "with_current"];
+    let writers = ["make_current", "add_to_current", "adopting_bank_unit"];
+    let layers_of_commands = ["crate::input", "crate::history"];
+
+    // The texts for commands are in one folder with some that the node needs, so they are forbidden one by one.
+    let mut texts = rust_files(&source().join("output/render"));
+    texts.push(source().join("output/render.rs"));
+    let indirect = functions_that_reach(&readers, &texts);
+    assert!(indirect.contains("log_text"), "the search follows calls");
+
+    let mut faults = Vec::new();
+    for layer in LAYERS.into_iter().filter(|layer| !["history", "input", "cli"].contains(layer)) {
+        // A client sets the current units if a command asks it to. `types` has a setter of the same name for the
+        // decimal mark.
+        let may_write = ["client", "types"].contains(&layer);
+        for file in rust_files(&source().join(layer)) {
+            if texts.contains(&file) || file.ends_with("types/current_units.rs") {
+                continue;
+            }
+
+            let code = code_of(&file);
+            let mut forbidden = [&readers[..], &layers_of_commands].concat();
+            if !may_write {
+                forbidden.extend(writers);
+            }
+            if mentions(&code, "render") {
+                forbidden.extend(indirect.iter().map(String::as_str));
+            }
+            let found = forbidden.into_iter().filter(|name| mentions(&code, name));
+            faults.extend(found.map(|name| format!("{}: {name}", file.display())));
+        }
+    }
+    assert!(faults.is_empty(), "pass a `UnitTable` to these:\n{}", faults.join("\n"));
+}

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use paxos_banking::ledger::{Bank, Block, Change};
 use paxos_banking::node::simulated::PaymentFeed;
-use paxos_banking::types::{AccountId, Height};
+use paxos_banking::types::{AccountId, Height, UnitTable};
 use serde_json::{Value, json};
 
 use crate::record::Record;
@@ -45,7 +45,7 @@ pub fn check_feed(record: &Record) {
 }
 
 fn read(feed: &mut PaymentFeed, block: &Block, first: usize) -> Events {
-    feed.read(block, first).iter().map(|event| (event.index, event.to_json())).collect()
+    feed.read(block, first).iter().map(|event| (event.index, event.to_json(&UnitTable::default()))).collect()
 }
 
 fn parties(event: &Value) -> [AccountId; 2] {

@@ -6,13 +6,12 @@ use super::narrate;
 use super::text::{LISTED_MAX, decision_text, round_text, settles_text};
 use crate::ledger::effect::{Effect, Record};
 use crate::ledger::{Action, Answer, Approval, Bank, Block, Home, HomeAction, RefusedRequest};
-use crate::output::render::{action_text_of, balances_text, details_text, refusal_text};
-use crate::types::{AccountId, Amount, NodeId, Seq, Unit};
+use crate::output::render::{action_text_in, balances_text_in, details_text_in, refusal_text};
+use crate::types::{AccountId, Amount, NodeId, Seq, UnitTable};
 
 /// Returns the lines for a step that `home` has just made. They may only be printed once its records are durable.
 pub(in crate::actors) fn step_lines(me: NodeId, home: &Home, effects: &[Effect<HomeAction>]) -> Vec<String> {
-    // Amounts are printed in the units of the process, and any block may add a unit.
-    home.bank().units().add_to_current();
+    let units = home.bank().units();
 
     let mut lines = Vec::new();
     let mut approved = Vec::new();
@@ -24,7 +23,9 @@ pub(in crate::actors) fn step_lines(me: NodeId, home: &Home, effects: &[Effect<H
             Record::Block(block) => lines.extend(block_lines(block, home.bank())),
             Record::Log { first, operations } => approved.extend((first.0..).map(Seq).zip(operations)),
             Record::Extras { extras, .. } => details.extend(extras.all_details()),
-            Record::Refused { refusals, .. } => refused.extend(refusals.iter().map(refusal_line)),
+            Record::Refused { refusals, .. } => {
+                refused.extend(refusals.iter().map(|refused| refusal_line(refused, units)))
+            }
             _ => {}
         }
     }
@@ -35,9 +36,9 @@ pub(in crate::actors) fn step_lines(me: NodeId, home: &Home, effects: &[Effect<H
         let payer = operation.account();
         let shows_funds = matches!(operation.action, Action::Transfer { .. }) && last_by_payer[&payer] == seq;
         let funds = if shows_funds { home.spendable(payer).map(|amount| (payer, amount)) } else { None };
-        let what = action_text_of(&operation.action) + &details_text(details.get(&seq).copied());
+        let what = action_text_in(&operation.action, units) + &details_text_in(details.get(&seq).copied(), units);
         let answer = Answer::Approved(Approval { origin: me, seq, height: None });
-        lines.push(format!("  {what:<9}  {}", decision_text(&answer, funds)));
+        lines.push(format!("  {what:<9}  {}", decision_text(&answer, funds, units)));
     }
 
     lines.extend(refused);
@@ -49,14 +50,19 @@ pub(in crate::actors) fn announce_round(home: &Home) {
     for request in home.pending_requests().take(LISTED_MAX) {
         if let Some(spendable) = home.spendable(request.from).filter(|spendable| *spendable < request.amount) {
             let block = home.bank().height().next();
-            narrate(|| format!("  {}", round_text(request.from, request.to, request.amount, spendable, block)));
+            narrate(|| {
+                format!(
+                    "  {}",
+                    round_text(request.from, request.to, request.amount, spendable, block, home.bank().units())
+                )
+            });
         }
     }
 }
 
 /// Describes a block, and the balances after it if they fit into a line.
 fn block_lines(block: &Block, bank: &Bank) -> Vec<String> {
-    let mut lines = vec![format!("  {}", settles_text(block))];
+    let mut lines = vec![format!("  {}", settles_text(block, bank.units()))];
     if block.entry_count() > 0 && bank.height() == block.height() && bank.balances().len() <= LISTED_MAX {
         // The site balances of an account are shown as their sum.
         let mut totals: BTreeMap<AccountId, Amount> = BTreeMap::new();
@@ -64,17 +70,17 @@ fn block_lines(block: &Block, bank: &Bank) -> Vec<String> {
             let total = totals.entry(account.whole()).or_default();
             *total = Amount::new(total.units().saturating_add(amount.units()));
         }
-        lines.push(format!("  Balances: {}.", balances_text(&totals)));
+        lines.push(format!("  Balances: {}.", balances_text_in(&totals, bank.units())));
     }
     lines
 }
 
-fn refusal_line(refused: &RefusedRequest) -> String {
-    let why = refusal_text(&refused.grounds, Unit::of(refused.action.account()));
+fn refusal_line(refused: &RefusedRequest, units: &UnitTable) -> String {
+    let why = refusal_text(&refused.grounds, units.of(refused.action.account()));
     let what = match refused.action {
         // An id that was cancelled before any request used it is stored as an opening, too.
         Action::Open { .. } => format!("id {}", refused.id),
-        action => action_text_of(&action),
+        action => action_text_in(&action, units),
     };
     format!("  {what:<9}  refused: {why}")
 }

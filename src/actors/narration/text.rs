@@ -4,9 +4,9 @@ use serde_json::{Value, json};
 
 use crate::actors::message::Outgoing;
 use crate::ledger::{Answer, Approval, Block, Change, LogOffer};
-use crate::output::render::{account_text, change_text, entries, entry_text, refusal_text, transfer_text};
+use crate::output::render::{account_text, change_text, entries, entry_text_in, refusal_text, transfer_text_in};
 use crate::paxos::{Message, NackKind, SentBlock};
-use crate::types::{AccountId, Amount, Height, NodeId, Unit};
+use crate::types::{AccountId, Amount, Height, NodeId, UnitTable};
 
 /// The most entries, blocks or balances in one line.
 pub(super) const LISTED_MAX: usize = 20;
@@ -22,23 +22,30 @@ pub fn start_text(node: NodeId, is_admitted: bool) -> String {
 }
 
 /// Announces the round of Paxos for a payment that exceeds the `spendable` funds at its home.
-pub fn round_text(from: AccountId, to: AccountId, amount: Amount, spendable: Amount, block: Height) -> String {
-    let what = transfer_text(from, to, amount);
-    let spendable = Unit::of(from).show(spendable);
+pub fn round_text(
+    from: AccountId,
+    to: AccountId,
+    amount: Amount,
+    spendable: Amount,
+    block: Height,
+    units: &UnitTable,
+) -> String {
+    let what = transfer_text_in(from, to, amount, units);
+    let spendable = units.of(from).show(spendable);
     format!("{what:<10} {} can see only {spendable}: it runs Paxos for block {block}", from.home())
 }
 
 /// Describes a decision, and what the account can spend after it.
-pub fn decision_text(answer: &Answer, spendable: Option<(AccountId, Amount)>) -> String {
+pub fn decision_text(answer: &Answer, spendable: Option<(AccountId, Amount)>, units: &UnitTable) -> String {
     match answer {
         Answer::Approved(Approval { origin, seq, height }) => {
             let settled = height.map_or_else(String::new, |height| format!(", settled in block {height}"));
             let can = spendable.map(|(account, amount)| {
-                format!(", {} can still spend {}", account_text(account), Unit::of(account).show(amount))
+                format!(", {} can still spend {}", account_text(account), units.of(account).show(amount))
             });
             format!("approved as entry {origin}:{seq}{settled}{}", can.unwrap_or_default())
         }
-        Answer::Refused(grounds) => format!("refused: {}", refusal_text(grounds, Unit::current())),
+        Answer::Refused(grounds) => format!("refused: {}", refusal_text(grounds, units.own())),
         Answer::Conflict => "not executed: the id was already used for a different request".to_owned(),
         Answer::Expired => "unknown: the id is too old for its home site to remember".to_owned(),
         Answer::Busy | Answer::NotReady => "not decided: the home site is not ready. Try again later".to_owned(),
@@ -47,9 +54,9 @@ pub fn decision_text(answer: &Answer, spendable: Option<(AccountId, Amount)>) ->
 }
 
 /// Describes a block: `Block 1 settles 1 entry: A:1 A→C 20.`
-pub fn settles_text(block: &Block) -> String {
+pub fn settles_text(block: &Block, units: &UnitTable) -> String {
     let height = block.height();
-    match (block.entry_count(), change_text(block)) {
+    match (block.entry_count(), change_text(block, units)) {
         (0, Some(change)) => {
             let is_level = matches!(block.change(), Some(Change::Level(_)));
             let why = if is_level { " Features such as references and holds need a higher level." } else { "" };
@@ -57,7 +64,7 @@ pub fn settles_text(block: &Block) -> String {
         }
         (0, None) => format!("Block {height} is empty."),
         (count, _) => {
-            let listed = list(entries(block).map(|entry| entry_text(&entry)), count, ", ");
+            let listed = list(entries(block).map(|entry| entry_text_in(&entry, units)), count, ", ");
             format!("Block {height} settles {}: {listed}.", entries_text(count))
         }
     }
@@ -119,10 +126,12 @@ fn contents(message: &Message) -> String {
 }
 
 fn block(block: &Block) -> String {
-    let contents = match change_text(block) {
-        Some(change) => format!("a change: {change}"),
-        None => entries_text(block.entry_count()),
+    // A link does not know the units, so it leaves out the amounts of new money. No other change has any.
+    let change = match block.change() {
+        Some(Change::Supply(more)) => Some(format!("new money on {}", more.to)),
+        _ => change_text(block, &UnitTable::default()),
     };
+    let contents = change.map_or_else(|| entries_text(block.entry_count()), |change| format!("a change: {change}"));
     format!("block {} {} with {contents}", block.height(), block.hash().short())
 }
 

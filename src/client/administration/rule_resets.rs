@@ -54,7 +54,8 @@ impl Client {
         within: Duration,
     ) -> Option<RuleResets<'a>> {
         // A rule for a longer prefix is a new rule, unless it takes the term from pack accounts that exist.
-        let old = match (stored.iter().find(|old| old.prefix == new.prefix), new.overridden_packs(stored)) {
+        let overridden = new.overridden_packs(stored, &self.known_units());
+        let old = match (stored.iter().find(|old| old.prefix == new.prefix), overridden) {
             (Some(old), _) => old,
             (None, Some(old)) if self.has_pack_account(&new.prefix, within).await => old,
             (None, _) => return None,

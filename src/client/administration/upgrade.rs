@@ -182,7 +182,8 @@ impl Client {
     /// Fills in the omitted grace period of a rule.
     async fn complete_rule(&self, rule: ExpiryRule, deadline: Duration) -> Result<ExpiryRule, ClientError> {
         let home = rule.rest_to.home();
-        match rule.completed(&self.expiry_rules(deadline).await?) {
+        let stored = self.expiry_rules(deadline).await?;
+        match rule.completed(&stored, &self.known_units()) {
             Ok(rule) => Ok(rule),
             Err(error) => {
                 let node = self.able_node(deadline).await.unwrap_or(home);

@@ -103,6 +103,17 @@ impl Client {
         Ok(units)
     }
 
+    /// Returns the units that this client has heard of, without asking a node. They include the unit of every account
+    /// that an earlier answer was about.
+    pub(crate) fn known_units(&self) -> UnitTable {
+        self.directory.units.table()
+    }
+
+    /// Adds the units that a node of this process has in its chain.
+    pub(crate) fn learn_units(&self, units: &UnitTable) {
+        self.directory.units.learn(units);
+    }
+
     /// Makes the next query for the units ask a node.
     pub(crate) fn expect_new_units(&self) {
         *locked(&self.directory.units.reported) = None;

@@ -87,7 +87,7 @@ impl Client {
             period_ms,
         };
         let next = page.next.map(|next| JournalCall { after: Some(next), ..call });
-        let units = self.directory.units.table();
+        let units = self.known_units();
         Ok(MovementPages { coverage, units, first: Some(page.into_movements()), next, page_within })
     }
 

@@ -179,7 +179,7 @@ impl Client {
                 }
                 // Nodes compare only the numbers.
                 if is_for_own_unit(query) {
-                    let units = self.directory.units.table();
+                    let units = self.known_units();
                     page.payments.retain(|payment| units.further_of(payment.from).is_none());
                 }
                 Ok(FromNode { node, told: page })

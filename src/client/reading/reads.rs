@@ -98,7 +98,7 @@ impl Client {
             pages = added.await.ok_or_else(no_answer)?;
         }
 
-        let known = self.directory.units.table();
+        let known = self.known_units();
         let id = self.lineage().map(|lineage| lineage.genesis());
         let genesis = offload(pages.opening.len(), move || {
             // The genesis has the first units of the bank. Its hash determines their number.

@@ -147,7 +147,7 @@ impl Client {
         let gaps = Gaps::until(&status, query.period_ms.end);
         let sites_off = status.unlinked_sites().into_iter().map(|site| (site, status.last_heard(site))).collect();
         let guessed_time = heights.sites_that_guessed(&status, &query.period_ms);
-        let units = self.directory.units.table();
+        let units = self.known_units();
         let query = query.clone();
 
         let report = offload(tally.accounts_len(), move || {

@@ -99,7 +99,7 @@ impl Client {
         check.correct(&mut gaps, height);
 
         loop {
-            groups.add_page(page.payments, &self.directory.units.table())?;
+            groups.add_page(page.payments, &self.known_units())?;
             let Some(next) = page.next else { break };
             query.before = Some(next);
             page = self.list_payments(&query, page_within).await?.told;

@@ -31,9 +31,9 @@ use crate::ledger::Wait;
 use crate::ledger::home::WAIT_MS_MAX;
 use crate::service::TimedOrder;
 use crate::types::{ClientName, NodeId};
-use crate::wire::access::Access;
 use crate::wire::access::identity::Fingerprint;
 use crate::wire::access::rights::Grants;
+use crate::wire::access::{Access, BankFacts};
 use crate::wire::client::{CallBody, FailureCode};
 use crate::wire::reach::{Budget, Readiness};
 
@@ -50,6 +50,8 @@ pub(in crate::http) struct Clients {
     pool: Arc<ClientPool>,
     access: Option<Access>,
     monitor: Watched,
+    /// The facts of this node, for its units.
+    facts: BankFacts,
     slots: Arc<Semaphore>,
     turns: Arc<Turns>,
     /// The greatest height that each till has been told. Without an access file, all tills count as one.
@@ -66,10 +68,12 @@ impl Clients {
         roll_calls: RollCalls,
     ) -> Arc<Self> {
         let slots = Arc::new(Semaphore::new(ORDERS_MAX));
+        let facts = monitor().service().ports.facts().clone();
         Arc::new(Self {
             pool,
             access,
             monitor,
+            facts,
             slots,
             turns: Arc::new(Turns::new(roll_calls)),
             seen_by_tills: Mutex::default(),
@@ -216,6 +220,9 @@ impl HttpCaller {
 
     /// Makes a borrowed client act for this caller.
     fn adapt(&self, mut client: Borrowed) -> Borrowed {
+        // The bank may have named its unit since the client connected, and no reply would report that.
+        client.learn_units(&self.clients.facts.units());
+
         client.set_till_site(self.till_site);
         if self.has_budget() || self.till_site().is_some() {
             let seen = locked(&self.clients.seen_by_tills).entry(self.name).or_default().clone();

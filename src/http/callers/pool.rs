@@ -263,7 +263,7 @@ impl ClientPool {
 
         let login = login.as_ref().map(|(token, trusted)| (&**token, trusted));
         let client = client.remembering(self.recent_holds.of_caller(login));
-        Ok(client.in_process_of(self.own_node.clone()).sharing_seen_height(self.seen.clone()).adopting_bank_unit())
+        Ok(client.in_process_of(self.own_node.clone()).sharing_seen_height(self.seen.clone()))
     }
 }
 

@@ -200,7 +200,8 @@ async fn read(client: &Client, of: Vec<NodeProgress>, before: BankSnapshot, can_
 /// Returns the first entries of a node's log, or `None` if they do not arrive in time.
 async fn read_log(client: &Client, node: NodeId) -> Option<Vec<EntryJson>> {
     let (entries, extras) = client.log(node, WITHIN).next_with_extras().await.ok()?.unwrap_or_default();
-    let form = |entry: &ledger::Entry| EntryJson::new(entry, None, extras.details(entry.seq));
+    let units = client.known_units();
+    let form = |entry: &ledger::Entry| EntryJson::new(entry, None, extras.details(entry.seq), &units);
     Some(entries.iter().take(LOG_ENTRIES_MAX).map(form).collect())
 }
 
@@ -210,7 +211,7 @@ async fn read_balance(client: &Client, node: NodeId, state: State) -> Result<Opt
     // This client has seen no height yet, so that a home that is cut off and lacks blocks answers too.
     let asker = client.clone().sharing_seen_height(Arc::default());
     match asker.whole_balance(AccountId::of_node(node), read, WITHIN).await {
-        Ok(balance) => Ok(Some(BalanceJson::whole(&balance, read))),
+        Ok(balance) => Ok(Some(BalanceJson::whole(&balance, read, &client.known_units()))),
         Err(ClientError::Failed(_)) => Ok(None),
         Err(error) => Err(error),
     }
@@ -225,11 +226,12 @@ async fn read_blocks(client: &Client, tip: Height, blocks: &mut Vec<Arc<ShownBlo
     let first = (tip.0 + 1).saturating_sub(BLOCKS_MAX as u64).max(known + 1);
     let mut pages = client.chain(None, Height(first), Some(tip), WITHIN);
     while let Some(page) = pages.next().await.ok()? {
-        let part = |block: &Arc<ledger::Block>| {
+        let units = client.known_units();
+        let shown = |block: &Arc<ledger::Block>| {
             let more = block.entry_count().saturating_sub(BLOCK_ENTRIES_MAX);
-            Arc::new(ShownBlock { block: BlockJson::with_first(block, BLOCK_ENTRIES_MAX), more })
+            Arc::new(ShownBlock { block: BlockJson::with_first(block, BLOCK_ENTRIES_MAX, &units), more })
         };
-        blocks.extend(page.iter().map(part));
+        blocks.extend(page.iter().map(shown));
     }
     blocks.drain(..blocks.len().saturating_sub(BLOCKS_MAX));
     Some(())

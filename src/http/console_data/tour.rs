@@ -24,7 +24,7 @@ use crate::node::cluster::{Cluster, ClusterConfig, ClusterError};
 use crate::output::json::{BlockJson, EntryJson};
 use crate::store::StoreAddress;
 use crate::types::entropy::Entropy;
-use crate::types::{AccountId, Amount, Height, NodeId, TransferId};
+use crate::types::{AccountId, Amount, Height, NodeId, TransferId, UnitTable};
 use crate::wire::client::SentMessage;
 use crate::wire::wall_clock_ms;
 
@@ -104,7 +104,7 @@ struct TourNode {
 }
 
 impl TourNode {
-    fn new(node: NodeId, bank: &BankView) -> Self {
+    fn new(node: NodeId, bank: &BankView, units: &UnitTable) -> Self {
         let of = |balances: &BTreeMap<AccountId, Amount>| {
             balances.get(&AccountId::of_node(node)).copied().unwrap_or_default()
         };
@@ -112,7 +112,7 @@ impl TourNode {
             height: bank.height,
             settled: of(&bank.settled),
             spendable: of(&bank.spendable),
-            log: bank.log.iter().map(|entry| EntryJson::new(entry, None, None)).collect(),
+            log: bank.log.iter().map(|entry| EntryJson::new(entry, None, None, units)).collect(),
         }
     }
 }
@@ -192,7 +192,8 @@ impl Stage {
         }
         for node in self.cluster.nodes() {
             self.cluster.applied(node, self.height).await?;
-            nodes.insert(node, Some(TourNode::new(node, &self.cluster.node(node)?.bank().await?)));
+            nodes
+                .insert(node, Some(TourNode::new(node, &self.cluster.node(node)?.bank().await?, self.genesis.units())));
         }
         let blocks = match event {
             TourEvent::Begin => vec![BlockJson::from(&self.genesis)],
@@ -236,7 +237,7 @@ impl Stage {
         let Some(node) = self.cluster.nodes().first().copied() else { return Ok(Vec::new()) };
 
         let read = self.cluster.node(node)?.blocks(after.next(), self.height, usize::MAX).await?;
-        let form = |block: &Arc<ledger::Block>| BlockJson::from(&**block);
+        let form = |block: &Arc<ledger::Block>| BlockJson::new(block, self.genesis.units());
         Ok(read.unwrap_or_default().iter().map(form).collect())
     }
 }

@@ -158,9 +158,10 @@ pub(in crate::http) async fn supply(
     let within = timeout.within_ms.0;
     check_unambiguous(&caller, once(&total)).await?;
     let total = total.amount;
-    let reply = caller.client().await?.supply(account, total, within).await.map_err(not_possible)?;
+    let client = caller.client().await?;
+    let reply = client.supply(account, total, within).await.map_err(not_possible)?;
     let total_text = Digits(total);
-    let unit = UnitJson::further_of(account);
+    let unit = UnitJson::further_of(account, &client.known_units());
     Ok(web::Json(SupplyTotal { total, total_text, unit, account, height: reply.told, node: reply.node }))
 }
 

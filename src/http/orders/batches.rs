@@ -31,6 +31,7 @@ use crate::http::requests::waiting::{OrderTerms, WaitParams};
 use crate::ledger::extras::TOGETHER_MAX;
 use crate::ledger::{NOTE_BYTES_MAX, REFERENCE_BYTES_MAX, Wait};
 use crate::output::json::{Code, NextStep, OutcomeCode, OutcomeJson, Purpose, ReasonJson};
+use crate::types::UnitTable;
 use crate::wire::client::{DESCRIBED_MAX, TRANSFERS_MAX};
 
 /// Many payments.
@@ -237,7 +238,8 @@ impl BatchSender<'_> {
 
         let none_sent = |why: &str| {
             let reason = ReasonJson::new(&Refusal::Together, Some(why.to_owned()));
-            batch.checked.sendable.iter().map(|leg| not_sent(leg, reason.clone())).collect()
+            let units = self.client.known_units();
+            batch.checked.sendable.iter().map(|leg| not_sent(leg, reason.clone(), &units)).collect()
         };
         let outcomes: Outcomes = if self.together && (self.lacks_rows || !invalid.0.is_empty()) {
             invalid.complete(none_sent("Another payment of the same group cannot be sent."))
@@ -278,10 +280,11 @@ impl BatchSender<'_> {
     ) -> Result<Outcomes, Problem> {
         let positions = (0..).filter(|position| !batch.checked.errors.contains_key(position));
         let delivery = Delivery::new(self.wait, self.terms.left());
+        let units = self.client.known_units();
 
         let mut outcomes = Vec::with_capacity(results.len());
         for ((leg, result), position) in batch.checked.sendable.iter().zip(results).zip(positions) {
-            let mut outcome = match outcome_of_receipt(leg.id, asked(leg), self.wait, result) {
+            let mut outcome = match outcome_of_receipt(leg.id, asked(leg), self.wait, result, &units) {
                 Ok(outcome) => outcome,
                 // All errors that reach this line mean that this attempt has executed nothing.
                 Err(error) => {
@@ -290,7 +293,7 @@ impl BatchSender<'_> {
                     if self.together || self.terms.intent == Intent::GiveUp {
                         self.fail(position, error.into())?;
                     }
-                    not_sent(leg, reason)
+                    not_sent(leg, reason, &units)
                 }
             };
 
@@ -349,9 +352,9 @@ impl BatchSender<'_> {
     }
 }
 
-fn not_sent(leg: &CheckedLeg, reason: ReasonJson) -> Box<OutcomeJson> {
+fn not_sent(leg: &CheckedLeg, reason: ReasonJson, units: &UnitTable) -> Box<OutcomeJson> {
     let outcome = OutcomeJson::without_entry(leg.id, OutcomeCode::NotSent, reason);
-    Box::new(outcome.asked(&leg.action(), Some(&leg.details)).of_leg(leg))
+    Box::new(outcome.asked(&leg.action(), Some(&leg.details), units).of_leg(leg))
 }
 
 /// Reports a row as unknown. Released packages would take `not_sent` for proof that no earlier attempt has paid.

@@ -233,7 +233,7 @@ async fn hold_with_key(client: &Client, key: &str, hold: &PreparedLeg<'_>) -> Re
     if recorded.outcome != OutcomeCode::Approved {
         // The caller knows nothing of the record, so report the record's outcome as the hold's.
         let asked = Action::Hold { from: hold.leg.from.first(), to: hold.leg.to.first(), amount: hold.leg.amount };
-        return Ok(Box::new(OutcomeJson { id, ..*recorded }.asked(&asked, None)));
+        return Ok(Box::new(OutcomeJson { id, ..*recorded }.asked(&asked, None, &client.known_units())));
     }
     send(client, &identified_by(hold, id)).await
 }
@@ -337,13 +337,15 @@ pub(in crate::http) async fn get_holds(
     if !(1..=HOLDS_TOLD_MAX).contains(&count) {
         return Err(Problem::usage(format!("count must be between 1 and {HOLDS_TOLD_MAX}")));
     }
-    let FromNode { node, told: page } =
-        caller.in_time().client().await?.hold_page(*account, after, count, params.within_ms.0).await?;
+    let client = caller.in_time().client().await?;
+    let FromNode { node, told: page } = client.hold_page(*account, after, count, params.within_ms.0).await?;
+    let units = client.known_units();
+    drop(client);
     let account = *account;
 
     let response = large::json(page.holds.len(), move || AccountHolds {
         account,
-        holds: page.holds.iter().map(HoldJson::from).collect(),
+        holds: page.holds.iter().map(|hold| HoldJson::new(hold, &units)).collect(),
         node,
         height: page.height,
         not_heard: page.not_heard,

@@ -339,6 +339,10 @@ pub(super) fn unsent(
     let to = leg.to.first();
     let id = leg.id.unwrap_or_else(|| client.new_id_for(from));
     let outcome = OutcomeJson::without_entry(id, outcome, ReasonJson::new(code, Some(why)));
-    let outcome = if from.lacks_home() || to.lacks_home() { outcome } else { outcome.moving(from, to, leg.amount) };
+    let outcome = if from.lacks_home() || to.lacks_home() {
+        outcome
+    } else {
+        outcome.moving(from, to, leg.amount, &client.known_units())
+    };
     Box::new(if leg.price.is_fixed() { outcome } else { OutcomeJson { amount: None, amount_text: None, ..outcome } })
 }

@@ -31,7 +31,7 @@ use crate::http::requests::waiting::{OrderTerms, WaitParams, Within};
 use crate::ledger::{Action, REFERENCE_BYTES_MAX, Wait};
 use crate::output::json::{self, Code, NextStep, OutcomeCode, OutcomeJson, Purpose, ReasonJson};
 use crate::types::text::printable;
-use crate::types::{AccountList, NodeId, TransferId};
+use crate::types::{AccountList, NodeId, TransferId, UnitTable};
 use crate::wire::wall_clock_ms;
 
 /// Age up to which the caller's id counts as that of a sale in progress.
@@ -184,7 +184,7 @@ pub(in crate::http) async fn send(client: &Client, prepared: &PreparedLeg<'_>) -
             Err(Problem::new(StatusCode::SERVICE_UNAVAILABLE, &error, format!("The payment was not sent: {error}")))
         }
         Ok((ref leg, (id, ref result))) => {
-            let mut outcome = outcome_of_order(id, asked(leg), prepared.delivery.wait, result)?;
+            let mut outcome = outcome_of_order(id, asked(leg), prepared.delivery.wait, result, &client.known_units())?;
             outcome.keep_to_leg(leg);
             if leg.may_be_outdated(result) && client.can_renew_void(leg, result, prepared.delivery).await {
                 outcome.mark_outdated_void();
@@ -209,7 +209,7 @@ pub(super) async fn send_change(
     details: &Details,
 ) -> Result<Box<OutcomeJson>, Problem> {
     let (id, result) = order.prepare(client).await?.send(&drop).await;
-    outcome_of_order(id, (order.action(), Some(details)), order.wait, &result)
+    outcome_of_order(id, (order.action(), Some(details)), order.wait, &result, &client.known_units())
 }
 
 /// Like [`outcome_of_receipt`], for a request that is an order of its own.
@@ -218,10 +218,11 @@ fn outcome_of_order(
     asked: AskedAction<'_>,
     wait: Wait,
     result: &Result<Receipt, ClientError>,
+    units: &UnitTable,
 ) -> Result<Box<OutcomeJson>, Problem> {
     match result {
         Err(error @ ClientError::NoNode(_)) => Err(Problem::no_home(asked.0.account(), error)),
-        _ => Ok(outcome_of_receipt(id, asked, wait, result)?),
+        _ => Ok(outcome_of_receipt(id, asked, wait, result, units)?),
     }
 }
 
@@ -231,10 +232,11 @@ pub(super) fn outcome_of_receipt(
     (action, details): AskedAction<'_>,
     wait: Wait,
     result: &Result<Receipt, ClientError>,
+    units: &UnitTable,
 ) -> Result<Box<OutcomeJson>, ClientError> {
     let payer = result.as_ref().ok().and_then(|receipt| receipt.payer);
     let mut outcome = match result {
-        Ok(receipt) => OutcomeJson::boxed(id, receipt, action.account()),
+        Ok(receipt) => OutcomeJson::boxed(id, receipt, action.account(), units),
         Err(error @ ClientError::Conflict(_)) => {
             let reference = details.and_then(|details| details.reference.as_deref());
             let reason = ReasonJson::new(error, Some(conflict(id, &action, reference)));
@@ -243,7 +245,7 @@ pub(super) fn outcome_of_receipt(
         Err(error) => too_early(id, error.clone())?.into(),
     };
     outcome.note_wait(wait);
-    outcome.add_request((&action, details), payer);
+    outcome.add_request((&action, details), payer, units);
     Ok(outcome)
 }
 
@@ -382,5 +384,6 @@ pub(in crate::http) async fn find_transfers(
     let before = query.before.as_deref().map(str::parse::<client::PaymentCursor>).transpose();
     let before = before.map_err(|error| Problem::usage(format!("before: {error}")))?;
     let findings = client.find_by_name(reference, before, query.within_ms.0).await?;
-    Ok(large::json(findings.found.len(), move || json::PaymentsJson::from(&findings)).await)
+    let units = client.known_units();
+    Ok(large::json(findings.found.len(), move || json::PaymentsJson::new(&findings, &units)).await)
 }

@@ -22,7 +22,7 @@ use crate::http::requests::waiting::{SettleParams, TimeoutParams};
 use crate::ledger::{Details, End, ExpiryRule, Refill, ZoneName};
 use crate::output::json::ScheduleNotesJson;
 use crate::output::json::{GapsJson, OutcomeCode, OutcomeJson, RuleJson, Units};
-use crate::types::{AccountId, NodeId, ShortName, TransferId};
+use crate::types::{AccountId, NodeId, ShortName, TransferId, UnitTable};
 
 /// Earliest time that a request may name: March 1973. Smaller numbers count seconds, as many other systems do.
 const TIME_MS_MIN: u64 = 100_000_000_000;
@@ -82,7 +82,7 @@ impl NewRule {
 
         // `null` asks for the default, whatever the stored rule has.
         rule.grace_ms = self.grace_ms.value.unwrap_or(rule.grace_ms);
-        if self.grace_ms.is_given { complete(rule, &[]) } else { Ok(rule) }
+        if self.grace_ms.is_given { complete(rule, &[], &UnitTable::default()) } else { Ok(rule) }
     }
 
     /// Returns the name of a setting's field, unless the request has that field.
@@ -119,8 +119,8 @@ impl NewRule {
 }
 
 /// Fills in the omitted grace period of a rule.
-fn complete(rule: ExpiryRule, stored: &[ExpiryRule]) -> Result<ExpiryRule, Problem> {
-    rule.completed(stored).map_err(|error| Problem::usage(format!("{error} Send grace_ms.")))
+fn complete(rule: ExpiryRule, stored: &[ExpiryRule], units: &UnitTable) -> Result<ExpiryRule, Problem> {
+    rule.completed(stored, units).map_err(|error| Problem::usage(format!("{error} Send grace_ms.")))
 }
 
 /// Rules of expiry.
@@ -172,7 +172,7 @@ pub(in crate::http) async fn set_rule(
     let began = Instant::now();
 
     let stored = client.expiry_rules(within / 2).await.map_err(not_possible)?;
-    let rule = complete(rule, &stored)?;
+    let rule = complete(rule, &stored, &client.known_units())?;
     new.0.check_resets(&client, &stored, &rule, within / 2).await?;
 
     client.set_expiry_rule(rule.clone(), within.saturating_sub(began.elapsed())).await.map_err(not_possible)?;

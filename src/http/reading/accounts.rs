@@ -74,7 +74,7 @@ pub(in crate::http) async fn open_account(
     let open = async move |client: &Client, order: &Order<AccountChange>| {
         let (id, result) = order.prepare(client).await?.send(&drop).await;
         let outcome = match result {
-            Ok(receipt) => OutcomeJson::of(id, &receipt, account),
+            Ok(receipt) => OutcomeJson::of(id, &receipt, account, &client.known_units()),
             Err(error @ ClientError::Conflict(_)) => {
                 OutcomeJson::without_entry(id, OutcomeCode::Refused, ReasonJson::new(&error, Some(error.to_string())))
             }
@@ -143,7 +143,7 @@ pub(in crate::http) async fn get_balance(
 
     let (heard, gaps) = client.balance_with_gaps(*account, read, params.within_ms.0).await?;
     let incomplete = gaps.and_then(|gaps| GapsJson::of(gaps.node, Some(&gaps.told)));
-    Ok(web::Json(BalanceJson { incomplete, ..BalanceJson::whole(&heard, read) }))
+    Ok(web::Json(BalanceJson { incomplete, ..BalanceJson::whole(&heard, read, &client.known_units()) }))
 }
 
 /// Parameters of a statement.
@@ -285,8 +285,13 @@ async fn statement_page(
     };
     let node = heard.node;
     let page = heard.told;
+    let units = client.known_units();
     let forms = |entries: &[StatementEntry]| -> Vec<_> {
-        entries.iter().take(STATEMENT_PAGE_MAX).map(|entry| StatementEntryJson::new(page.account, entry)).collect()
+        entries
+            .iter()
+            .take(STATEMENT_PAGE_MAX)
+            .map(|entry| StatementEntryJson::new(page.account, entry, &units))
+            .collect()
     };
     Ok(web::Json(AccountStatement {
         account: page.account,
@@ -295,7 +300,7 @@ async fn statement_page(
         incomplete: GapsJson::of(node, page.gaps.as_ref()),
         settled: page.settled,
         settled_text: page.settled.map(json::Digits),
-        unit: json::UnitJson::further_of(page.account),
+        unit: json::UnitJson::further_of(page.account, &units),
         entries: forms(&page.entries),
         unsettled: unsettled.as_deref().map(forms),
         unsettled_count: unsettled.as_ref().map(Vec::len),

@@ -97,9 +97,10 @@ pub(in crate::http) async fn get_blocks(
         blocks.push(BlockJson::from(&client.genesis(pages.node(), within_ms.0).await?.told));
     }
     let incomplete = incomplete(&client, pages.node()).await;
+    let units = client.known_units();
 
     let response = large::json(entry_count(&found), move || {
-        blocks.extend(found.iter().map(|block| BlockJson::from(&**block)));
+        blocks.extend(found.iter().map(|block| BlockJson::new(block, &units)));
         ChainPage { blocks, height, next, incomplete }
     });
     Ok(response.await)
@@ -125,7 +126,10 @@ pub(in crate::http) async fn get_block(
     }
     let mut pages = client.chain(None, height, Some(height), within);
     match pages.next().await?.unwrap_or_default().pop() {
-        Some(block) => Ok(large::json(block.entry_count(), move || BlockJson::from(&*block)).await),
+        Some(block) => {
+            let units = client.known_units();
+            Ok(large::json(block.entry_count(), move || BlockJson::new(&block, &units)).await)
+        }
         None => {
             let end = pages.height().unwrap_or_default();
             let gaps = client.chain_gaps(pages.node()).await;
@@ -176,14 +180,18 @@ pub(in crate::http) async fn get_log(
     node: web::Path<NodeId>,
     params: web::Query<LogParams>,
 ) -> Result<HttpResponse, Problem> {
-    let page =
-        caller.client().await?.log(*node, params.within_ms.0).from(Seq(params.from.0)).next_with_extras().await?;
+    let client = caller.client().await?;
+    let page = client.log(*node, params.within_ms.0).from(Seq(params.from.0)).next_with_extras().await?;
+    let units = client.known_units();
+    drop(client);
+
     let (entries, extras) = page.unwrap_or_default();
     let next = entries.last().map(|last| last.seq.next());
     let node = node.into_inner();
 
     let response = large::json(entries.len(), move || {
-        let form = |(entry, time_ms): (&ledger::Entry, _)| EntryJson::new(entry, time_ms, extras.details(entry.seq));
+        let form =
+            |(entry, time_ms): (&ledger::Entry, _)| EntryJson::new(entry, time_ms, extras.details(entry.seq), &units);
         LogPage { node, entries: entries.iter().zip(extras.times_ms()).map(form).collect(), next }
     });
     Ok(response.await)

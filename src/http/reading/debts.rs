@@ -77,5 +77,5 @@ pub(in crate::http) async fn get_debts(
 
     let page = client.debts(*account, params.after, count, params.within_ms.0).await?;
     let debts = page.told.debts.iter().map(|debt| DebtJson::new(debt, &page.told)).collect();
-    Ok(web::Json(FloatDebts { float: FloatJson::from(&page), debts, next: page.told.next }))
+    Ok(web::Json(FloatDebts { float: FloatJson::new(&page, &client.known_units()), debts, next: page.told.next }))
 }

@@ -108,7 +108,8 @@ pub(in crate::http) async fn list_accounts(
     let client = caller.in_time().client().await?;
     check_in_chain(&client, "seen", query.seen, within_ms.0).await?;
     let FromNode { node, told: page } = client.list_accounts(&query, within_ms.0).await?;
-    let accounts = page.accounts.iter().map(ListedAccountJson::from).collect();
+    let units = client.known_units();
+    let accounts = page.accounts.iter().map(|account| ListedAccountJson::new(account, &units)).collect();
     let incomplete = GapsJson::of(node, page.gaps.as_ref());
     Ok(web::Json(AccountListJson { height: page.height, node, incomplete, accounts, next: page.next }))
 }
@@ -280,7 +281,8 @@ pub(in crate::http) async fn list_payments(
     let FromNode { node, told: mut page } = client.list_payments(&query, within).await?;
     check.correct(&mut page.gaps, page.height);
 
-    let payments = page.payments.iter().map(ListedPaymentJson::from).collect();
+    let units = client.known_units();
+    let payments = page.payments.iter().map(|payment| ListedPaymentJson::new(payment, &units)).collect();
     let next = page.next;
     let incomplete = GapsJson::of(node, page.gaps.as_ref());
     let next = next.map(|next| next.to_string());

@@ -15,7 +15,7 @@ use crate::http::callers::till::PathAccount;
 use crate::http::requests::answer::{Problem, Problems};
 use crate::http::requests::queries::{QueryParams, TimeParam, period, query_flag};
 use crate::output::statement::{RunningBalance, StatementCsv, opening_entry};
-use crate::types::{AccountId, Unit};
+use crate::types::AccountId;
 use crate::wire::client::STATEMENT_PAGE_MAX;
 
 /// The entries that a statement's file includes.
@@ -69,12 +69,13 @@ pub(in crate::http) async fn download_statement(
         true => client.site_statement(*account, period_ms, table.within_ms.0).await?,
         false => client.whole_statement(*account, period_ms, table.within_ms.0).await?,
     };
+    let unit = client.known_units().of(*account);
     drop(client);
     let first_page = &mut statement.head.told;
     check.correct(&mut first_page.gaps, first_page.height);
 
     let mut response = attachment("statement", statement.head.node, statement.head.told.gaps.as_ref());
-    let csv = StatementCsv { dialect, unit: Unit::of(*account), zone, metadata_columns };
+    let csv = StatementCsv { dialect, unit, zone, metadata_columns };
     let header = lines([csv.header()]);
     let balance = RunningBalance::closing(&statement);
     let download = Download { caller, statement, csv, balance, opening: from_ms.map(|ms| opening_entry(ms.0)) };

@@ -100,8 +100,10 @@ pub(in crate::http) async fn download_accounts(
         let caller = caller.clone();
         let expiry = expiry.clone();
         async move {
-            let FromNode { node, told: page } = caller.client().await?.list_accounts(&query, within).await?;
-            let rows = lines(page.accounts.iter().map(|listed| dialect.account_row(listed, expiry.as_ref())));
+            let client = caller.client().await?;
+            let FromNode { node, told: page } = client.list_accounts(&query, within).await?;
+            let units = client.known_units();
+            let rows = lines(page.accounts.iter().map(|listed| dialect.account_row(listed, expiry.as_ref(), &units)));
             let next = page.next.map(|after| AccountsQuery { after: Some(after), seen: page.height, ..query });
             Ok(TableChunk { node, gaps: page.gaps, rows, next })
         }
@@ -145,7 +147,8 @@ pub(in crate::http) async fn download_payments(
             let FromNode { node, told: mut page } = client.list_payments(&query, within).await?;
             check.correct(&mut page.gaps, page.height);
 
-            let rows = lines(page.payments.iter().map(|payment| dialect.payment_row(payment, &zone, &columns)));
+            let units = client.known_units();
+            let rows = lines(page.payments.iter().map(|payment| dialect.payment_row(payment, &zone, &columns, &units)));
             let next = page.next.map(|before| PaymentsQuery { before: Some(before), ..query });
             Ok(TableChunk { node, gaps: page.gaps, rows, next })
         }

@@ -11,7 +11,7 @@ use tokio::sync::Mutex;
 use tokio::time::Instant;
 
 use super::events::event;
-use crate::client::{FromNode, Gaps, locked};
+use crate::client::{Client, FromNode, Gaps, locked};
 use crate::http::Watched;
 use crate::http::callers::clients::HttpCaller;
 use crate::http::reading::chain::{entry_count, limit_entries};
@@ -149,10 +149,12 @@ async fn read_end(monitor: Monitor) -> Result<ChainEnd, String> {
 }
 
 async fn read(caller: &HttpCaller, last: u64) -> Result<Vec<Numbered>, Problem> {
-    let mut pages = caller.client().await?.chain(None, Height(last + 1), None, READ_TIMEOUT);
+    let client = Client::clone(&*caller.client().await?);
+    let mut pages = client.chain(None, Height(last + 1), None, READ_TIMEOUT);
     let blocks = limit_entries(pages.next().await?.unwrap_or_default());
-    let numbered = |block: &std::sync::Arc<crate::ledger::Block>| {
-        (block.height().0, event("block", block.height().0, &BlockJson::from(&**block)))
+    let units = client.known_units();
+    let numbered = move |block: &std::sync::Arc<crate::ledger::Block>| {
+        (block.height().0, event("block", block.height().0, &BlockJson::new(block, &units)))
     };
     Ok(offload(entry_count(&blocks), move || blocks.iter().map(numbered).collect::<Vec<_>>()).await)
 }

@@ -67,8 +67,8 @@ impl ExpiryRule {
     ///
     /// # Errors
     /// The rule gives packs to a stored one, whose period was not chosen for them (E1).
-    pub(crate) fn completed(self, stored: &[Self]) -> Result<Self, GraceRequired> {
-        let old = stored.iter().find(|old| old.prefix == self.prefix).or_else(|| self.overridden_packs(stored));
+    pub(crate) fn completed(self, stored: &[Self], units: &UnitTable) -> Result<Self, GraceRequired> {
+        let old = stored.iter().find(|old| old.prefix == self.prefix).or_else(|| self.overridden_packs(stored, units));
         let grace_ms = match old {
             _ if self.grace_ms != Self::GRACE_OMITTED => self.grace_ms,
             Some(old) if self.packs && !old.packs => {
@@ -82,11 +82,9 @@ impl ExpiryRule {
     }
 
     /// Returns the stored rule with packs from which this rule takes some or all accounts, if this rule has no term.
-    pub(crate) fn overridden_packs<'a>(&self, stored: &'a [Self]) -> Option<&'a Self> {
-        use crate::types::Unit;
-
+    pub(crate) fn overridden_packs<'a>(&self, stored: &'a [Self], units: &UnitTable) -> Option<&'a Self> {
         let covers =
-            |old: &&Self| self.prefix.starts_with(&*old.prefix) && Unit::of(old.rest_to) == Unit::of(self.rest_to);
+            |old: &&Self| self.prefix.starts_with(&*old.prefix) && units.is_one_unit(old.rest_to, self.rest_to);
         stored.iter().rfind(covers).filter(|old| old.packs && self.after.is_none())
     }
 

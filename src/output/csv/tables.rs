@@ -9,7 +9,7 @@ use crate::client::{ListedAccount, ListedPayment, Metadata, Pack, PeriodReport, 
 use crate::ledger::DueMark;
 use crate::ledger::metadata::MetadataKeys;
 use crate::types::time::timestamp;
-use crate::types::{AccountId, Unit};
+use crate::types::{AccountId, UnitTable};
 use crate::wire::journal::MovementKind;
 
 /// Formats a time for people and spreadsheets: `2026-11-30 17:00:00`.
@@ -73,7 +73,7 @@ impl ExpiryColumns {
     /// Returns the cells of an account. Each time is the last second in which the money is valid.
     ///
     /// Each time has its offset, so that `paxbank open` reads it back whatever zone the account's rule has.
-    fn cells<'a>(&self, dialect: Dialect, listed: &ListedAccount) -> Vec<Cow<'a, str>> {
+    fn cells<'a>(&self, dialect: Dialect, listed: &ListedAccount, units: &UnitTable) -> Vec<Cow<'a, str>> {
         let last_second = |end_ms: Option<u64>| {
             let time = timestamp(end_ms?.saturating_sub(1)).to_zoned_datetime(self.zone.clone());
             Some(time.strftime("%Y-%m-%d %H:%M:%S%:z").to_string())
@@ -82,7 +82,7 @@ impl ExpiryColumns {
 
         if self.has_packs {
             let expiring = || listed.packs_expiring_by(self.before_ms);
-            let total = dialect.sum(Unit::of(listed.account), Pack::total(expiring()).units().into());
+            let total = dialect.sum(units.of(listed.account), Pack::total(expiring()).units().into());
             cells.push(if listed.packs.is_some() { total } else { "".into() });
             cells.push(last_second(expiring().next().and_then(|pack| pack.expires_ms)).unwrap_or_default().into());
         }
@@ -96,13 +96,18 @@ impl Dialect {
         self.header(["account", "state", "total", "held", "unit", "owed"].into_iter().chain(expiry_titles))
     }
 
-    pub(crate) fn account_row(self, listed: &ListedAccount, expiry: Option<&ExpiryColumns>) -> String {
-        let unit = Unit::of(listed.account);
+    pub(crate) fn account_row(
+        self,
+        listed: &ListedAccount,
+        expiry: Option<&ExpiryColumns>,
+        units: &UnitTable,
+    ) -> String {
+        let unit = units.of(listed.account);
         let [total, held, owed] =
             [listed.total, listed.held, listed.owed].map(|amount| self.sum(unit, amount.units().into()));
         let cells =
             [self.account(listed.account), listed.state.name().into(), total, held, self.text(unit.name()), owed];
-        let expiry_cells = expiry.map_or_default(|columns| columns.cells(self, listed));
+        let expiry_cells = expiry.map_or_default(|columns| columns.cells(self, listed, units));
         self.row(cells.into_iter().chain(expiry_cells))
     }
 
@@ -118,9 +123,10 @@ impl Dialect {
         payment: &ListedPayment,
         zone: &TimeZone,
         metadata_columns: &MetadataKeys,
+        units: &UnitTable,
     ) -> String {
         let ListedPayment { id, from, at, to, amount, height, time_ms, details, refunded, is_unsettled, .. } = payment;
-        let unit = Unit::of(*from);
+        let unit = units.of(*from);
         let text = |text: Option<String>| Cow::from(self.text(&text.unwrap_or_default()).into_owned());
         let cells: [Cow<'_, str>; 13] = [
             time_in(zone, *time_ms).into(),

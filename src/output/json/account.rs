@@ -8,7 +8,7 @@ use super::parties::PartiesJson;
 use super::{AccountScheduleJson, Digits, GapsJson, UnitJson};
 use crate::client::{self, FromNode, PastBalance, ReadLevel, WholeBalance};
 use crate::ledger::AccountState;
-use crate::types::{AccountId, Amount, Height, NodeId, TransferId, sum};
+use crate::types::{AccountId, Amount, Height, NodeId, TransferId, UnitTable, sum};
 
 /// Money that is reserved for a payee.
 #[derive(Clone, Debug, Serialize)]
@@ -36,8 +36,8 @@ pub(crate) struct HoldJson {
     note: Option<Box<str>>,
 }
 
-impl From<&client::Hold> for HoldJson {
-    fn from(hold: &client::Hold) -> Self {
+impl HoldJson {
+    pub(crate) fn new(hold: &client::Hold, units: &UnitTable) -> Self {
         let client::Hold { id, from, to, amount, until_ms, note, .. } = hold.clone();
         let parties = PartiesJson::new(Some(from), Some(to));
         Self {
@@ -47,7 +47,7 @@ impl From<&client::Hold> for HoldJson {
             parties,
             amount,
             amount_text: Digits(amount),
-            unit: UnitJson::further_of(from),
+            unit: UnitJson::further_of(from, units),
             until_ms,
             note,
         }
@@ -156,6 +156,7 @@ impl BalanceJson {
         settled: Amount,
         height: Height,
         node: NodeId,
+        units: &UnitTable,
     ) -> Self {
         let spendable_text = spendable.map(Digits);
         let settled_text = Digits(settled);
@@ -181,7 +182,7 @@ impl BalanceJson {
             spendable_text,
             settled,
             settled_text,
-            unit: UnitJson::further_of(account),
+            unit: UnitJson::further_of(account, units),
             state: None,
             schedule: AccountScheduleJson::default(),
             not_heard: None,
@@ -195,7 +196,7 @@ impl BalanceJson {
     }
 
     /// Returns the balance of an account at all sites.
-    pub(crate) fn whole(FromNode { node, told }: &FromNode<WholeBalance>, read: ReadLevel) -> Self {
+    pub(crate) fn whole(FromNode { node, told }: &FromNode<WholeBalance>, read: ReadLevel, units: &UnitTable) -> Self {
         let own = told.parts.iter().find(|part| part.account == told.account);
         let (spendable, settled) = own.map_or_default(|own| (own.spendable, own.settled));
         let elsewhere = told.elsewhere();
@@ -221,18 +222,18 @@ impl BalanceJson {
             not_heard: (read == ReadLevel::Fresh).then(|| told.not_heard.clone()),
             elsewhere_text: elsewhere.iter().map(|(site, amount)| (*site, Digits(*amount))).collect(),
             elsewhere,
-            ..Self::new(told.account, spendable, settled, told.height, *node)
+            ..Self::new(told.account, spendable, settled, told.height, *node, units)
         }
     }
 
     /// Returns the balance at an earlier time.
-    pub(crate) fn past(FromNode { node, told }: &FromNode<PastBalance>, at: &str) -> Self {
+    pub(crate) fn past(FromNode { node, told }: &FromNode<PastBalance>, at: &str, units: &UnitTable) -> Self {
         let PastBalance { account, settled, uncovered, height, .. } = told;
         Self {
             at: Some(at.to_owned()),
             uncovered: Some(*uncovered),
             uncovered_text: Some(Digits(*uncovered)),
-            ..Self::new(*account, None, *settled, *height, *node)
+            ..Self::new(*account, None, *settled, *height, *node, units)
         }
     }
 }
@@ -292,7 +293,11 @@ mod tests {
         let parts = [part("alice@A", 50, 10), part("alice..A@B", 38, 4)];
         for (named, settled, elsewhere) in [(parts[0], 50, 34), (parts[1], 38, 40)] {
             let balance = WholeBalance::new(named.account, Height(7), AccountState::Open, parts.to_vec());
-            let form = BalanceJson::whole(&FromNode { node: named.site, told: balance }, ReadLevel::Local);
+            let form = BalanceJson::whole(
+                &FromNode { node: named.site, told: balance },
+                ReadLevel::Local,
+                &UnitTable::default(),
+            );
             assert_eq!((form.settled, form.total), (Amount::new(settled), Some(Amount::new(88))));
             assert_eq!(form.elsewhere.into_values().collect::<Vec<_>>(), [Amount::new(elsewhere)]);
         }

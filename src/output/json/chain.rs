@@ -6,7 +6,7 @@ use super::fields::{ActionFields, DetailsJson, TermsJson};
 use super::parties::PartiesJson;
 use super::{Digits, FurtherUnitJson, RuleJson, UnitJson};
 use crate::ledger::{self, Change, Details, Genesis, Operation};
-use crate::types::{AccountId, Amount, Hash, Height, NodeId, Seq, TransferId};
+use crate::types::{AccountId, Amount, Hash, Height, NodeId, Seq, TransferId, UnitTable};
 
 /// An entry of a log or a block: a payment, a hold, the opening of an account, or a change of its state.
 #[derive(Clone, Debug, Serialize)]
@@ -46,11 +46,16 @@ pub(crate) struct EntryJson {
 }
 
 impl EntryJson {
-    pub(crate) fn new(entry: &ledger::Entry, time_ms: Option<u64>, details: Option<&Details>) -> Self {
+    pub(crate) fn new(
+        entry: &ledger::Entry,
+        time_ms: Option<u64>,
+        details: Option<&Details>,
+        units: &UnitTable,
+    ) -> Self {
         let ledger::Entry { origin, seq, operation: Operation { id, action } } = *entry;
         let ActionFields { from, to, amount, open, .. } = (&action).into();
         let amount_text = amount.map(Digits);
-        let terms = TermsJson::of(&action, details);
+        let terms = TermsJson::of(&action, details, units);
         let parties = PartiesJson::new(from, to);
         Self {
             origin,
@@ -167,16 +172,14 @@ pub(crate) struct BlockJson {
     expiry: Option<RuleJson>,
 }
 
-impl From<&ledger::Block> for BlockJson {
-    fn from(block: &ledger::Block) -> Self {
-        Self::with_first(block, usize::MAX)
-    }
-}
-
 impl BlockJson {
+    pub(crate) fn new(block: &ledger::Block, units: &UnitTable) -> Self {
+        Self::with_first(block, usize::MAX, units)
+    }
+
     /// Returns a block with at most `most` of its entries.
-    pub(crate) fn with_first(block: &ledger::Block, most: usize) -> Self {
-        let entry = |(entry, time_ms, details)| EntryJson::new(&entry, time_ms, details);
+    pub(crate) fn with_first(block: &ledger::Block, most: usize, units: &UnitTable) -> Self {
+        let entry = |(entry, time_ms, details)| EntryJson::new(&entry, time_ms, details, units);
 
         // A block has at most one change, so at most one of these fields is set.
         let mut level = None;
@@ -210,7 +213,7 @@ impl BlockJson {
                 let total = more.after;
                 let amount_text = Digits(amount);
                 let total_text = Digits(total);
-                let unit = UnitJson::further_of(more.to);
+                let unit = UnitJson::further_of(more.to, units);
                 supplied = Some(Supplied { id: more.id, to: more.to, amount, amount_text, total, total_text, unit });
             }
             Some(Change::Expiry(rule)) => expiry = Some(RuleJson::from(rule)),

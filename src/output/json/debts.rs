@@ -6,7 +6,7 @@ use serde::Serialize;
 
 use super::{Digits, UnitJson};
 use crate::client::{Debt, DebtsPage, FromNode};
-use crate::types::{AccountId, Amount, Height, NodeId};
+use crate::types::{AccountId, Amount, Height, NodeId, UnitTable};
 
 /// An account that makes advances, and the sum of the debts to it.
 #[derive(Clone, Debug, Serialize)]
@@ -48,8 +48,8 @@ pub(crate) struct FloatJson {
     unit: Option<UnitJson>,
 }
 
-impl From<&FromNode<DebtsPage>> for FloatJson {
-    fn from(FromNode { node, told }: &FromNode<DebtsPage>) -> Self {
+impl FloatJson {
+    pub(crate) fn new(FromNode { node, told }: &FromNode<DebtsPage>, units: &UnitTable) -> Self {
         let DebtsPage { float, height, is_current, balance, limit, owed, debtors, .. } = *told;
         let overdrawn = (told.overdrawn > Amount::ZERO).then_some(told.overdrawn);
         Self {
@@ -66,7 +66,7 @@ impl From<&FromNode<DebtsPage>> for FloatJson {
             overdrawn,
             overdrawn_text: overdrawn.map(Digits),
             debtors,
-            unit: UnitJson::further_of(float),
+            unit: UnitJson::further_of(float, units),
         }
     }
 }

@@ -8,7 +8,7 @@ use crate::ledger::net_balances::{NetBalances, NetPayment};
 use crate::ledger::payment_entries::RefundRelabeler;
 use crate::ledger::{Block, Details, Entry, Genesis};
 use crate::output::json::{self, EntryJson};
-use crate::types::{AccountId, Height};
+use crate::types::{AccountId, Height, UnitTable};
 
 /// Selects the payments of blocks, and optionally adds the balances after each.
 pub struct PaymentFeed {
@@ -63,9 +63,9 @@ impl PaymentFeed {
 
 impl PaymentEvent<'_> {
     /// Returns the body of the webhook.
-    pub fn to_json(&self) -> Value {
-        let (from, to, _) = self.entry.operation.parts();
-        let mut data = json::value(&EntryJson::new(&self.entry, self.time_ms, self.details.as_deref()));
+    pub fn to_json(&self, units: &UnitTable) -> Value {
+        let (from, to, _) = self.entry.operation.triplet();
+        let mut data = json::value(&EntryJson::new(&self.entry, self.time_ms, self.details.as_deref(), units));
         data["from"] = json!(from.whole());
         data["to"] = json!(to.whole());
         data["height"] = json!(self.height);
@@ -115,7 +115,7 @@ mod tests {
         let run = Run { origin: shop.home(), first: Seq(1), operations: vec![Operation { id: 1.into(), action }] };
         let block = Block::new(Height(1), genesis.id(), Hash::ZERO, vec![run]).unwrap();
 
-        let event = PaymentFeed::new(&[], Some(&genesis)).read(&block, 0)[0].to_json();
+        let event = PaymentFeed::new(&[], Some(&genesis)).read(&block, 0)[0].to_json(genesis.units());
         let fields = ["from_balance", "from_balance_text", "to_balance"].map(|name| &event["data"][name]);
         assert_eq!(json!(fields), json!([u64::MAX - 2, "18446744073709551613", 2]));
     }

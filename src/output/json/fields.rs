@@ -6,7 +6,7 @@ use serde::Serialize;
 use super::{Digits, MetadataJson, UnitJson};
 use crate::client::Receipt;
 use crate::ledger::{AccountState, Action, DebtMark, Details, DueMark, Schedule};
-use crate::types::{AccountId, Amount, TransferId};
+use crate::types::{AccountId, Amount, TransferId, UnitTable};
 
 /// An action as optional fields. Each kind of action has its own combination of them.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -146,21 +146,21 @@ pub(crate) struct TermsJson {
 }
 
 impl TermsJson {
-    pub(super) fn of(action: &Action, details: Option<&Details>) -> Self {
+    pub(super) fn of(action: &Action, details: Option<&Details>, units: &UnitTable) -> Self {
         let mut terms = Self::default();
-        terms.add_request(action, details);
+        terms.add_request(action, details, units);
         terms
     }
 
     /// Adds the terms of a request. Those of [its repetition](Self::set_repeated) stay.
-    pub(super) fn add_request(&mut self, action: &Action, details: Option<&Details>) {
+    pub(super) fn add_request(&mut self, action: &Action, details: Option<&Details>, units: &UnitTable) {
         let ActionFields { hold, set, .. } = action.into();
         let (account, state) = set.unzip();
         self.hold = hold;
         self.hold_text = hold.map(Digits);
         self.account = account;
         self.state = self.state.or(state);
-        self.set_unit_of(action.account());
+        self.set_unit_of(action.account(), units);
         let Some(details) = details else { return };
         self.until_ms = self.until_ms.or(details.until_ms);
         self.from_hold = details.from_hold;
@@ -186,8 +186,8 @@ impl TermsJson {
     }
 
     /// Names the unit of an account, unless that is the bank's own.
-    pub(super) fn set_unit_of(&mut self, account: AccountId) {
-        self.unit = UnitJson::further_of(account);
+    pub(super) fn set_unit_of(&mut self, account: AccountId, units: &UnitTable) {
+        self.unit = UnitJson::further_of(account, units);
     }
 
     /// Returns the fields of an action that are among the terms.

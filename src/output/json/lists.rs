@@ -6,7 +6,7 @@ use super::fields::DetailsJson;
 use super::{AccountScheduleJson, Digits, UnitJson, time};
 use crate::client::{ListedAccount, ListedPayment};
 use crate::ledger::{AccountState, DueMark};
-use crate::types::{AccountId, Amount, Height, NodeId, TransferId};
+use crate::types::{AccountId, Amount, Height, NodeId, TransferId, UnitTable};
 
 /// An account with its money at all sites, as the chain has it.
 #[derive(Clone, Debug, Serialize)]
@@ -35,8 +35,8 @@ pub(crate) struct ListedAccountJson {
     schedule: AccountScheduleJson,
 }
 
-impl From<&ListedAccount> for ListedAccountJson {
-    fn from(listed: &ListedAccount) -> Self {
+impl ListedAccountJson {
+    pub(crate) fn new(listed: &ListedAccount, units: &UnitTable) -> Self {
         let ListedAccount { account, state, total, held, owed, .. } = *listed;
         Self {
             account,
@@ -47,7 +47,7 @@ impl From<&ListedAccount> for ListedAccountJson {
             held_text: Digits(held),
             owed,
             owed_text: Digits(owed),
-            unit: UnitJson::further_of(account),
+            unit: UnitJson::further_of(account, units),
             schedule: AccountScheduleJson::new(listed.expires_ms, listed.is_expired, listed.refill.as_ref())
                 .with_packs(listed.packs.as_deref(), listed.zone.as_ref()),
         }
@@ -100,8 +100,8 @@ pub(crate) struct ListedPaymentJson {
     unsettled: bool,
 }
 
-impl From<&ListedPayment> for ListedPaymentJson {
-    fn from(listed: &ListedPayment) -> Self {
+impl ListedPaymentJson {
+    pub(crate) fn new(listed: &ListedPayment, units: &UnitTable) -> Self {
         let ListedPayment { id, from, at, to, amount, height, time_ms, .. } = *listed;
         let amount_text = Digits(amount);
         let details = DetailsJson::of(Some(&listed.details));
@@ -113,7 +113,7 @@ impl From<&ListedPayment> for ListedPaymentJson {
             to,
             amount,
             amount_text,
-            unit: UnitJson::further_of(from),
+            unit: UnitJson::further_of(from, units),
             height,
             time: time(time_ms),
             time_ms,

@@ -8,7 +8,7 @@ use super::split::SplitJson;
 use super::{Code, Digits, ReasonJson};
 use crate::client::{Client, ClientError, Findings, HoldState, Payer, Receipt, Refusal, Why};
 use crate::ledger::{Action, Found, Verdict};
-use crate::types::{AccountId, TransferId, nodes_text};
+use crate::types::{AccountId, TransferId, UnitTable, nodes_text};
 use crate::wire::remarks::MAY_BE_LOST;
 
 /// Message for an id that is refused for one account, which may be only one payer of a paid list.
@@ -53,13 +53,14 @@ impl OutcomeJson {
     ) -> Result<Self, ClientError> {
         let all = client.search_id(id, payers[0], within).await?;
         let findings = client.narrow(&all, payers);
-        let mut outcome = Self::of_findings(id, payers[0], &findings);
+        let units = &client.known_units();
+        let mut outcome = Self::of_findings(id, payers[0], &findings, units);
         match (outcome.outcome, outcome.from.and_then(|from| findings.of(from))) {
             (OutcomeCode::Approved, Some(found)) => {
                 outcome.set_hold_state(client.state_of_whole_hold(&findings, found, within).await);
             }
             (OutcomeCode::Refused, _) if client.may_be_paid_by_others(payers, &all).await => {
-                return Ok(Self::of_several(id, NAME_ALL_PAYERS, Self::payments_of_others(payers, &all)));
+                return Ok(Self::of_several(id, NAME_ALL_PAYERS, Self::payments_of_others(payers, &all, units)));
             }
             // Each payer of a list has the same refusal, or the same pending request.
             (_, Some(_)) if payers.len() > 1 => outcome.others.clear(),
@@ -77,18 +78,19 @@ impl OutcomeJson {
         receipt: &Receipt,
         all: Option<&Findings>,
     ) -> Self {
+        let units = &client.known_units();
         let account = receipt.payer.unwrap_or(named);
-        let mut outcome = Self::of(id, receipt, account).paid_by(Some(account));
+        let mut outcome = Self::of(id, receipt, account, units).paid_by(Some(account));
         let Some(all) = all else { return outcome };
         let is_alike = |found: &&Found| matches!(found.verdict, Verdict::Approved(_)) == receipt.is_approved();
         if let Some(found) = all.of(account).filter(is_alike).map(|found| all.first_entry_with(found)) {
-            outcome = outcome.described_by(found).of_all_payers(found, all);
+            outcome = outcome.described_by(found, units).of_all_payers(found, all);
         }
         match outcome.outcome {
             OutcomeCode::Refused if client.may_be_paid_by_others(payers, all).await => {
-                Self::of_several(id, NAME_ALL_PAYERS, Self::payments_of_others(payers, all))
+                Self::of_several(id, NAME_ALL_PAYERS, Self::payments_of_others(payers, all, units))
             }
-            OutcomeCode::Refused => Self { others: Self::payments_of_others(payers, all), ..outcome },
+            OutcomeCode::Refused => Self { others: Self::payments_of_others(payers, all, units), ..outcome },
             _ => outcome,
         }
     }
@@ -102,7 +104,7 @@ impl OutcomeJson {
     /// may still decide an id that another site has only cancelled, or a reopening that another site did not need.
     ///
     /// Two clients may use the same id for different accounts. Such payments have separate outcomes.
-    pub(crate) fn of_findings(id: TransferId, payer: Payer, findings: &Findings) -> Self {
+    pub(crate) fn of_findings(id: TransferId, payer: Payer, findings: &Findings, units: &UnitTable) -> Self {
         let is_final = |found: &Found| {
             rank(found) < Rank::NeverSeen || !found.from.is_remote_part() || matches!(payer, Payer::Part(_))
         };
@@ -121,7 +123,7 @@ impl OutcomeJson {
         let is_sure = seen.iter().chain(&unseen).all(|found| is_final(found))
             && (findings.not_heard.is_empty() || !seen.is_empty() && !seen.iter().any(may_be_paid_elsewhere));
         let mut others: Vec<_> =
-            seen.iter().chain(&unseen).map(|found| Self::found(found).of_all_payers(found, findings)).collect();
+            seen.iter().chain(&unseen).map(|found| Self::found(found, units).of_all_payers(found, findings)).collect();
         let agree = others[..seen.len()].array_windows().all(|[first, second]| first.outcome == second.outcome);
         if others.is_empty() || !is_sure {
             return Self { others, ..Self::unseen(id, findings) };
@@ -147,9 +149,9 @@ impl OutcomeJson {
     }
 
     /// Returns the approved payments with an id that name none of these payers.
-    fn payments_of_others(payers: &[Payer], all: &Findings) -> Vec<Self> {
+    fn payments_of_others(payers: &[Payer], all: &Findings, units: &UnitTable) -> Vec<Self> {
         let others = all.approved_for_others(payers).filter(|found| all.first_entry_with(found) == *found);
-        others.map(|found| Self::found(found).of_all_payers(found, all)).collect()
+        others.map(|found| Self::found(found, units).of_all_payers(found, all)).collect()
     }
 
     /// Returns the outcome of an id that the named payers do not determine.

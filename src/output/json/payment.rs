@@ -10,7 +10,7 @@ use super::split::SplitJson;
 use super::{Code, Digits, NextStep, ReachJson, ReasonJson, SweepJson};
 use crate::client::{Outcome, Receipt, Refusal};
 use crate::ledger::{Action, Approval, Found, Verdict, Wait};
-use crate::types::{AccountId, Amount, Height, NodeId, Seq, TransferId, Unit, nodes_text};
+use crate::types::{AccountId, Amount, Height, NodeId, Seq, TransferId, Unit, UnitTable, nodes_text};
 
 /// The outcome of a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -203,14 +203,14 @@ impl OutcomeJson {
 
     /// Returns the outcome of the request `id`. An approval has the id of the payment that was made. Amounts are in
     /// the unit of `account`.
-    pub(crate) fn of(id: TransferId, receipt: &Receipt, account: AccountId) -> Self {
-        *Self::boxed(id, receipt, account)
+    pub(crate) fn of(id: TransferId, receipt: &Receipt, account: AccountId, units: &UnitTable) -> Self {
+        *Self::boxed(id, receipt, account, units)
     }
 
     /// Like [`OutcomeJson::of`]. An outcome has more than a kilobyte, so it is filled in where it stays.
-    pub(crate) fn boxed(id: TransferId, receipt: &Receipt, account: AccountId) -> Box<Self> {
+    pub(crate) fn boxed(id: TransferId, receipt: &Receipt, account: AccountId, units: &UnitTable) -> Box<Self> {
         let mut outcome = Box::write(Box::new_uninit(), Self::approved(id));
-        let unit = Unit::of(account);
+        let unit = units.of(account);
         match &receipt.outcome {
             Outcome::Approved(approval) => outcome.set_approval(approval, receipt),
             Outcome::Refused(grounds) => {
@@ -233,7 +233,7 @@ impl OutcomeJson {
         outcome.split = SplitJson::of(receipt);
         outcome.set_hold_state(receipt.hold_state);
         outcome.may_be_charged = receipt.may_be_charged;
-        outcome.terms.set_unit_of(account);
+        outcome.terms.set_unit_of(account, units);
         outcome
     }
 
@@ -280,20 +280,20 @@ impl OutcomeJson {
     }
 
     /// Returns the outcome that a node found in its log or its chain.
-    pub(crate) fn found(found: &Found) -> Self {
+    pub(crate) fn found(found: &Found, units: &UnitTable) -> Self {
         let outcome = match &found.verdict {
             Verdict::Approved(approval) => Outcome::Approved(*approval),
             Verdict::Refused(grounds) => Outcome::Refused(grounds.clone()),
             Verdict::Pending => {
                 let pending = ReasonJson::new(Code::PENDING, Some(PENDING.to_owned()));
-                return Self::without_entry(found.id, OutcomeCode::Unknown, pending).described_by(found);
+                return Self::without_entry(found.id, OutcomeCode::Unknown, pending).described_by(found, units);
             }
         };
-        let mut outcome = Self::of(found.id, &outcome.into(), found.from);
+        let mut outcome = Self::of(found.id, &outcome.into(), found.from, units);
         if matches!(found.action(), Action::Hold { .. }) && found.refusal() == Some(Refusal::TooLate) {
             outcome.reason = outcome.reason.map(|reason| reason.of_recorded_hold().into());
         }
-        outcome.described_by(found)
+        outcome.described_by(found, units)
     }
 }
 

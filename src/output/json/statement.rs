@@ -9,7 +9,7 @@ use super::parties::{PartiesJson, split_part};
 use super::{Digits, MetadataJson, UnitJson, time};
 use crate::client::{self, Findings, Referred};
 use crate::ledger::{DebtMark, DueMark, ReferenceKind};
-use crate::types::{AccountId, Amount, Height, NodeId, TransferId};
+use crate::types::{AccountId, Amount, Height, NodeId, TransferId, UnitTable};
 
 /// An entry in the statement of an account.
 #[derive(Clone, Debug, Serialize)]
@@ -84,7 +84,7 @@ pub(crate) struct StatementEntryJson {
 }
 
 impl StatementEntryJson {
-    pub(crate) fn new(account: AccountId, entry: &client::StatementEntry) -> Self {
+    pub(crate) fn new(account: AccountId, entry: &client::StatementEntry, units: &UnitTable) -> Self {
         let DetailsJson { reference, note, refund_of, metadata } = DetailsJson::of(entry.details.as_ref());
         let (other_account, other_at) = split_part(entry.other);
         Self {
@@ -103,7 +103,7 @@ impl StatementEntryJson {
             debit_text: Digits(entry.debit),
             balance: entry.balance,
             balance_text: Digits(entry.balance),
-            unit: UnitJson::further_of(account),
+            unit: UnitJson::further_of(account, units),
             reference,
             note,
             metadata,
@@ -137,11 +137,11 @@ pub(crate) struct PaymentsJson {
     not_heard: BTreeSet<NodeId>,
 }
 
-impl From<&Findings<Referred>> for PaymentsJson {
-    fn from(findings: &Findings<Referred>) -> Self {
+impl PaymentsJson {
+    pub(crate) fn new(findings: &Findings<Referred>, units: &UnitTable) -> Self {
         let payment = |paid| PaymentJson {
             duplicate_of: findings.duplicate_of(paid).map(|first| first.id),
-            ..PaymentJson::from(paid)
+            ..PaymentJson::new(paid, units)
         };
         Self {
             payments: findings.found.iter().filter(|entry| entry.is_payment()).map(payment).collect(),
@@ -212,8 +212,8 @@ pub(crate) struct PaymentJson {
     duplicate_of: Option<TransferId>,
 }
 
-impl From<&Referred> for PaymentJson {
-    fn from(referred: &Referred) -> Self {
+impl PaymentJson {
+    fn new(referred: &Referred, units: &UnitTable) -> Self {
         let Referred { id, from, to, amount, height, time_ms, .. } = *referred;
         let amount_text = Digits(amount);
         let details = DetailsJson::of(Some(&referred.details));
@@ -225,7 +225,7 @@ impl From<&Referred> for PaymentJson {
             parties: PartiesJson::new(Some(from), Some(to)),
             amount,
             amount_text,
-            unit: UnitJson::further_of(from),
+            unit: UnitJson::further_of(from, units),
             height,
             time: time(time_ms),
             time_ms,

@@ -22,8 +22,8 @@ impl UnitJson {
     }
 
     /// Returns the unit of an account, or `None` if that is the bank's own.
-    pub(crate) fn further_of(account: AccountId) -> Option<Self> {
-        UnitTable::with_current(|units| units.further_of(account)).and_then(Self::new)
+    pub(crate) fn further_of(account: AccountId, units: &UnitTable) -> Option<Self> {
+        units.further_of(account).and_then(Self::new)
     }
 }
 

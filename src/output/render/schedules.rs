@@ -6,9 +6,8 @@ use super::wording::AFTER_EXPIRY;
 use crate::ledger::Pack;
 use crate::ledger::{End, ExpiryRule, Refill, Schedule, ZoneName};
 use crate::output::json::time;
-use crate::types::AccountId;
-use crate::types::Unit;
 use crate::types::time::spaced_duration_text;
+use crate::types::{AccountId, Unit, UnitTable};
 
 /// Returns a rule as text: `gift-* expire after 3 years; their money goes to breakage@A, 1 day after their end`.
 pub(crate) fn rule_text(rule: &ExpiryRule) -> String {
@@ -26,8 +25,12 @@ pub(crate) fn rule_text(rule: &ExpiryRule) -> String {
 
 /// Returns a refill as text: `to 100 from plans@A every month`.
 pub(crate) fn refill_text(refill: &Refill) -> String {
+    refill_text_in(refill, Unit::of(refill.source))
+}
+
+fn refill_text_in(refill: &Refill, unit: Unit) -> String {
     let Refill { source, every, zone, .. } = refill;
-    let total = Unit::of(*source).show(refill.total);
+    let total = unit.show(refill.total);
     let limit = if refill.up_to { ", as far as that has money" } else { "" };
     format!("to {total} from {source} every {}{}{limit}", every.name(), zone_text(zone))
 }
@@ -47,11 +50,11 @@ pub(crate) fn packs_text(account: AccountId, packs: &[Pack], zone: Option<&ZoneN
 }
 
 /// Returns the change of an end, a refill or a pack that an entry makes.
-pub(super) fn schedule_text(schedule: &Schedule) -> String {
+pub(super) fn schedule_text(schedule: &Schedule, units: &UnitTable) -> String {
     match schedule {
         Schedule::End(End::At(end_ms)) => format!("expires {}", time(*end_ms)),
         Schedule::End(End::Never) => "never expires".to_owned(),
-        Schedule::Refill(refill) => format!("refilled {}", refill_text(refill)),
+        Schedule::Refill(refill) => format!("refilled {}", refill_text_in(refill, units.of(refill.source))),
         Schedule::StopRefill => "refills stop".to_owned(),
         Schedule::NextRefill(next_ms) => format!("next refill {}", time(*next_ms)),
         Schedule::Renewal(end_ms) => format!("valid at least until {}", time(*end_ms)),

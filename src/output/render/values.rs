@@ -8,7 +8,7 @@ use super::{ChainEnd, common_height, ends_of};
 use crate::client::Outcome;
 use crate::ledger::{Block, Entry, Genesis, Grounds, Replay, Totals};
 use crate::output::json;
-use crate::types::{AccountId, Amount, Height, NodeId, Unit};
+use crate::types::{AccountId, Amount, Height, NodeId, Unit, UnitTable};
 
 /// Sets the field `name` of a JSON object to an amount, and the field `NAME_text` to the same digits as a string.
 ///
@@ -43,7 +43,7 @@ pub(crate) fn set_totals(json: &mut Value, totals: &Totals) {
 
 /// Sets the field `unit` of a JSON object if the account counts in a further unit.
 pub(crate) fn set_unit(json: &mut Value, account: AccountId) {
-    if let Some(unit) = json::UnitJson::further_of(account) {
+    if let Some(unit) = json::UnitJson::further_of(account, &UnitTable::current()) {
         json["unit"] = json::value(&unit);
     }
 }
@@ -54,12 +54,12 @@ fn text_name(name: &str) -> String {
 
 /// Returns an entry of a log or a block as JSON.
 pub fn entry_json(entry: &Entry) -> Value {
-    json::value(&json::EntryJson::new(entry, None, None))
+    json::value(&json::EntryJson::new(entry, None, None, &UnitTable::current()))
 }
 
 /// Returns a block with all its entries as JSON.
 pub fn block_json(block: &Block) -> Value {
-    json::value(&json::BlockJson::from(block))
+    json::value(&json::BlockJson::new(block, &UnitTable::current()))
 }
 
 /// Returns the genesis as JSON, in the form of block 0.
@@ -75,7 +75,7 @@ pub fn balance_json(
     height: Height,
     node: NodeId,
 ) -> Value {
-    json::value(&json::BalanceJson::new(account, spendable, settled, height, node))
+    json::value(&json::BalanceJson::new(account, spendable, settled, height, node, &UnitTable::current()))
 }
 
 /// Returns the result of a settlement as JSON. `node` reported it.

@@ -115,7 +115,8 @@ impl Unit {
     /// `has_point` only matters in units with three or more decimals. Otherwise a setting such as `1.000 EUR` would
     /// change its value with an upgrade.
     pub(crate) fn read_setting(self, text: &str, has_point: bool) -> Result<Amount, SumError> {
-        self.read_with(text, (has_point && self.is_extended()).then_some(DecimalMark::Point))
+        let mark = (has_point && self.is_extended()).then_some(DecimalMark::Point);
+        self.read_for_user(text, mark, false, None)
     }
 
     /// Like [`Unit::read_with`]. If `counts_units` is true, `50` means 50.00.
@@ -124,6 +125,17 @@ impl Unit {
         text: &str,
         mark: Option<DecimalMark>,
         counts_units: bool,
+    ) -> Result<Amount, SumError> {
+        self.read_for_user(text, mark, counts_units, DecimalMark::current())
+    }
+
+    /// Like [`Unit::read_counting`]. `users_mark` is the mark that the user has named, which only chooses the advice.
+    fn read_for_user(
+        self,
+        text: &str,
+        mark: Option<DecimalMark>,
+        counts_units: bool,
+        users_mark: Option<DecimalMark>,
     ) -> Result<Amount, SumError> {
         if self.is_none() {
             return Ok(text.parse()?);
@@ -146,7 +158,7 @@ impl Unit {
                 // precise unit, nobody writes smallest parts with marks.
                 let counts_units = number.counts_units || self.is_extended();
                 let is_too_precise = self.decimals > 0 && self.value_of(&number).is_err();
-                if is_too_precise && !counts_units && DecimalMark::current().is_none() {
+                if is_too_precise && !counts_units && users_mark.is_none() {
                     // Neither reading of 5.001 is accepted, and a digit too many is the likelier mistake.
                     return Err(self.mark_doubt(text));
                 }

@@ -22,7 +22,7 @@ use paxos_banking::ledger::{Answer, Deadline, Described, Details, Genesis, Leg, 
 use paxos_banking::node::{Node, NodeConfig, NotRunning, Seams, Timing};
 use paxos_banking::render::transfer_text;
 use paxos_banking::store::Disk;
-use paxos_banking::types::{Hash, Height, NodeId, TransferId};
+use paxos_banking::types::{Hash, Height, NodeId, TransferId, UnitTable};
 use tokio::task::{JoinHandle, spawn_local};
 use tokio::time::{Instant, sleep};
 
@@ -221,7 +221,7 @@ impl Stage {
         match what {
             Happened::Ready => self.output.push(format!("  {node} is ready.")),
             Happened::Applied(block) => match self.chain.insert(block.height(), block.hash()) {
-                None => self.output.push(format!("  {}", settles_text(&block))),
+                None => self.output.push(format!("  {}", settles_text(&block, &UnitTable::default()))),
                 Some(chosen) => assert_eq!(block.hash(), chosen, "{node} has another block {}", block.height()),
             },
             Happened::Halted(reason) => panic!("{node} has stopped: {reason}"),
@@ -236,7 +236,7 @@ impl Stage {
             let what = transfer_text(from, to, amount);
             if pending.answer.is_finished() {
                 let outcome = match pending.answer.await.unwrap() {
-                    Ok(answer) => decision_text(&answer, None),
+                    Ok(answer) => decision_text(&answer, None, &UnitTable::default()),
                     Err(error) => format!("unknown: {error}"),
                 };
                 self.output.push(format!("  {what:<9}  {outcome}"));

@@ -116,7 +116,7 @@ impl SetRule {
 
         let mut left = self.deadline.start();
         let old_rules = unless_interrupted(client.expiry_rules(left()), "Nothing was changed.").await?;
-        let rule = rule.completed(&old_rules);
+        let rule = rule.completed(&old_rules, &client.known_units());
         let rule = rule.map_err(|error| CommandFailure::usage(format!("{error} Add --grace, such as --grace 1d.")))?;
         let is_given = |setting| self.is_given(setting);
         if let Some(resets) = client.rule_resets(&old_rules, &rule, is_given, left() / 2).await {
@@ -140,7 +140,9 @@ impl SetRule {
         if let Some(old) = old_rules.iter().find(|old| old.prefix == rule.prefix && **old != rule) {
             remark(format_args!("The previous rule was: {}.", rule_text(old)));
         }
-        if let Some(&ExpiryRule { after: Some(term), grace_ms, .. }) = rule.overridden_packs(&old_rules) {
+        if let Some(&ExpiryRule { after: Some(term), grace_ms, .. }) =
+            rule.overridden_packs(&old_rules, &client.known_units())
+        {
             remark(format_args!(
                 "This rule has no term, so new loads into {}* will never expire, and new accounts will get no packs. \
                  To keep packs expiring, repeat the command now with --after '{term}' --packs {}.",

@@ -15,7 +15,7 @@ use crate::output::json::{OutcomeJson, ReachJson};
 use crate::output::render::{EXTEND_ADVICE, action_text_of, details_text};
 use crate::types::shell::paxbank;
 use crate::types::text::printable;
-use crate::types::{AccountId, NodeId, ShortName, TransferId, Unit, nodes_text};
+use crate::types::{AccountId, NodeId, ShortName, TransferId, Unit, UnitTable, nodes_text};
 
 pub(in crate::cli::commands) const FREEZE_EXAMPLES: &str = "Examples:
   paxbank freeze card1042@A           blocks a lost card
@@ -203,7 +203,9 @@ impl StateArgs {
         let mut signals = Signals::new()?;
         let (id, result) = send_change(client, &order, Typed::CommandLine, signals.next()).await?;
 
-        let reach = result.as_ref().map_or_default(|receipt| OutcomeJson::of(id, receipt, account).reach);
+        let reach = result
+            .as_ref()
+            .map_or_default(|receipt| OutcomeJson::of(id, receipt, account, &UnitTable::current()).reach);
         if let (Err(error @ ClientError::Conflict(_)), Some(reference), None) = (&result, &reference, change.id) {
             let message = format!(
                 "The reference {} was already used by {account} for a different change. Nothing was changed.",

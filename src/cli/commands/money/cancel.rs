@@ -11,7 +11,7 @@ use crate::output::json::{self, OutcomeCode};
 use crate::output::render::{account_text, outcome_text, refunded_text, request_text, rest_text};
 use crate::types::shell::paxbank;
 use crate::types::text::followed_by;
-use crate::types::{NodeId, ShortList, TransferId};
+use crate::types::{NodeId, ShortList, TransferId, UnitTable};
 
 const EXAMPLES: &str = "Examples:
   paxbank cancel ID A                  ID as printed by paxbank transfer; A is the paying account
@@ -97,7 +97,7 @@ impl CancelTransfer {
             && own.is_empty()
             && let Some(other) = other
         {
-            let asked = request_text(&json::OutcomeJson::found(other));
+            let asked = request_text(&json::OutcomeJson::found(other, &UnitTable::current()));
             let account = other.from.whole();
             let from = account_text(from);
             return Err(CommandFailure::usage(format!(

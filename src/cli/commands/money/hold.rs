@@ -21,7 +21,7 @@ use crate::output::json;
 use crate::output::render::account_text;
 use crate::types::shell::paxbank;
 use crate::types::text::printable;
-use crate::types::{AccountId, Amount, NodeId, ShortList, ShortName, TransferId, Unit, nodes_text};
+use crate::types::{AccountId, Amount, NodeId, ShortList, ShortName, TransferId, Unit, UnitTable, nodes_text};
 use crate::wire::wall_clock_ms;
 
 const EXAMPLES: &str = "Examples:
@@ -252,7 +252,8 @@ impl ShowHolds {
         loop {
             not_heard.append(&mut page.not_heard);
             for hold in &page.holds {
-                listing.item(|| line(hold, &self.zone), || json::value(&json::HoldJson::from(hold)));
+                listing
+                    .item(|| line(hold, &self.zone), || json::value(&json::HoldJson::new(hold, &UnitTable::current())));
             }
             if page.next.is_none() || !listing.is_read() {
                 break;

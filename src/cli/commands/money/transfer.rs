@@ -27,7 +27,7 @@ use crate::output::render::{
 };
 use crate::types::shell::{option, paxbank};
 use crate::types::text::printable;
-use crate::types::{AccountId, Amount, NodeId, ShortList, TransferId};
+use crate::types::{AccountId, Amount, NodeId, ShortList, TransferId, UnitTable};
 use clap::Args;
 
 const EXAMPLES: &str = "Examples:
@@ -431,7 +431,7 @@ fn finished_for(
         CommandFailure { message: home + &failure.message, ..failure }
     })?;
 
-    let mut outcome = json::OutcomeJson::of(id, receipt, from);
+    let mut outcome = json::OutcomeJson::of(id, receipt, from, &UnitTable::current());
     outcome.note_wait(wait);
     let mut text = sentence(&outcome);
     if receipt.hold_state != Some(HoldState::Open) {
@@ -440,7 +440,8 @@ fn finished_for(
     if receipt.is_approved()
         && let Some(leg) = leg
     {
-        outcome = outcome.answering((&leg.action(), Some(&leg.details)), receipt.payer).of_leg(leg);
+        outcome =
+            outcome.answering((&leg.action(), Some(&leg.details)), receipt.payer, &UnitTable::current()).of_leg(leg);
     }
 
     // A void may have been repeated under another id.

@@ -166,7 +166,7 @@ impl RowForm for AccountRows<'_> {
 
     fn line(&self, listed: &ListedAccount) -> String {
         if let Some(dialect) = self.csv {
-            return dialect.account_row(listed, self.expiry.as_ref());
+            return dialect.account_row(listed, self.expiry.as_ref(), &UnitTable::current());
         }
         let ListedAccount { account, state, total, held, .. } = *listed;
         let [total, held] = [total, held].map(|amount| Unit::of(account).digits(amount).to_string());
@@ -179,6 +179,6 @@ impl RowForm for AccountRows<'_> {
     }
 
     fn json(listed: &ListedAccount) -> Value {
-        json::value(&json::ListedAccountJson::from(listed))
+        json::value(&json::ListedAccountJson::new(listed, &UnitTable::current()))
     }
 }

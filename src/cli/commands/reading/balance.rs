@@ -14,7 +14,7 @@ use crate::ledger::Refill;
 use crate::output::json;
 use crate::output::render::wording::{UNREACHABLE, is_for_terminal};
 use crate::output::render::{balance_text, packs_text, refill_text};
-use crate::types::{AccountId, Amount, ShortName, Unit, nodes_text};
+use crate::types::{AccountId, Amount, ShortName, Unit, UnitTable, nodes_text};
 
 const EXAMPLES: &str = "Examples:
   paxbank balance A                   the funds that are available, held and owed, and each site balance
@@ -93,7 +93,7 @@ pub(in crate::cli::commands) async fn ask(
 ) -> Result<Finished, CommandFailure> {
     let (mut heard, gaps) = client.balance_with_gaps(account, read, within).await?;
 
-    let form = json::BalanceJson::whole(&heard, read);
+    let form = json::BalanceJson::whole(&heard, read, &UnitTable::current());
     heard.told = heard.told.with_earlier_cards();
     let told = &heard.told;
     let schedule = schedule_text(told.expires_ms, told.is_expired, told.refill.as_ref(), zone);
@@ -229,7 +229,7 @@ fn total_text(balance: &WholeBalance, read: ReadLevel, form: &json::BalanceJson)
 
 fn past_report(heard: &FromNode<PastBalance>, at: &Moment) -> Report {
     let human = if is_for_terminal() { past_table(heard, at) } else { past_text(heard, at) };
-    Report { human, json: json::value(&json::BalanceJson::past(heard, &at.text)) }
+    Report { human, json: json::value(&json::BalanceJson::past(heard, &at.text, &UnitTable::current())) }
 }
 
 fn past_text(heard: &FromNode<PastBalance>, at: &Moment) -> String {

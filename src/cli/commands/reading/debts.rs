@@ -9,7 +9,7 @@ use crate::cli::commands::{DeadlineArgs, NodesArgs};
 use crate::cli::{CommandFailure, Finished, Output};
 use crate::client::{DebtsPage, FromNode};
 use crate::output::json::{self, DebtJson, FloatJson};
-use crate::types::{ShortName, Unit};
+use crate::types::{ShortName, Unit, UnitTable};
 use crate::wire::client::LIST_PAGE_MAX;
 
 const EXAMPLES: &str = "Examples:
@@ -43,7 +43,7 @@ impl ShowDebts {
         let mut page = page_after(None).await?;
 
         let unit = Unit::of(float);
-        let sums = json::value(&FloatJson::from(&page));
+        let sums = json::value(&FloatJson::new(&page, &UnitTable::current()));
         let fields = sums.as_object().into_iter().flatten();
         let head: Vec<(&str, Value)> = fields.map(|(name, value)| (name.as_str(), value.clone())).collect();
         let mut listing = Listing::begin(output.into(), &head, "debts");

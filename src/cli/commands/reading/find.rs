@@ -11,7 +11,7 @@ use crate::ledger::ReferenceKind;
 use crate::output::json;
 use crate::output::render::{details_text, refunds_text, transfer_text};
 use crate::types::shell::paxbank;
-use crate::types::{Amount, Height, Unit, nodes_text};
+use crate::types::{Amount, Height, Unit, UnitTable, nodes_text};
 
 const EXAMPLES: &str = "Examples:
   paxbank find --reference R-1042
@@ -65,7 +65,7 @@ impl Find {
             let nodes = nodes_text(not_heard.keys());
             human.push(format!("Unreachable: {nodes}. Unsettled payments that were approved there may be missing."));
         }
-        let mut json = json::value(&json::PaymentsJson::from(&findings));
+        let mut json = json::value(&json::PaymentsJson::new(&findings, &UnitTable::current()));
         json["node"] = json!(heard.first());
         set_refunds_apart(&mut json);
         let status = match (found.is_empty(), not_heard.is_empty() && !findings.is_cut_short) {

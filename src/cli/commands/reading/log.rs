@@ -15,7 +15,7 @@ use crate::ledger::{Entry, Extras};
 use crate::output::json;
 use crate::output::render::wording::is_for_terminal;
 use crate::output::render::{action_text, details_text, log_text};
-use crate::types::NodeId;
+use crate::types::{NodeId, UnitTable};
 
 const EXAMPLES: &str = "Examples:
   paxbank log A
@@ -107,7 +107,8 @@ impl LogListing {
                 Some(columns) => columns.line(&row(entry)),
                 None => log_text(entry) + &details_text(details),
             };
-            self.lines.item(text, || json::value(&json::EntryJson::new(entry, time_ms, details)));
+            self.lines
+                .item(text, || json::value(&json::EntryJson::new(entry, time_ms, details, &UnitTable::current())));
         }
     }
 

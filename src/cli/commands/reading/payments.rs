@@ -22,7 +22,7 @@ use crate::client::{Client, FromNode, ListedPayment, PaymentCursor, PaymentsQuer
 use crate::ledger::metadata::MetadataKeys;
 use crate::output::json;
 use crate::output::render::{details_text, refunds_text, transfer_text};
-use crate::types::{AccountId, Amount, Unit};
+use crate::types::{AccountId, Amount, Unit, UnitTable};
 
 const EXAMPLES: &str = "Examples:
   paxbank payments --from 2026-11-01 --to 2026-11-30 --payee shop@B
@@ -206,7 +206,7 @@ impl RowForm for PaymentRows<'_> {
 
     fn line(&self, payment: &ListedPayment) -> String {
         if let Some(dialect) = self.csv {
-            return dialect.payment_row(payment, self.zone.rules(), &self.metadata_columns);
+            return dialect.payment_row(payment, self.zone.rules(), &self.metadata_columns, &UnitTable::current());
         }
         let ListedPayment { id, from, at, to, amount, time_ms, details, refunded, is_unsettled, .. } = payment;
         let time = self.zone.text(*time_ms);
@@ -218,6 +218,6 @@ impl RowForm for PaymentRows<'_> {
     }
 
     fn json(payment: &ListedPayment) -> Value {
-        json::value(&json::ListedPaymentJson::from(payment))
+        json::value(&json::ListedPaymentJson::new(payment, &UnitTable::current()))
     }
 }

@@ -16,7 +16,7 @@ use crate::ledger::metadata::MetadataKeys;
 use crate::output::json;
 use crate::output::render::details_text;
 use crate::output::statement::{RunningBalance, StatementCsv, opening_entry};
-use crate::types::{AccountId, Amount, ShortName, Unit};
+use crate::types::{AccountId, Amount, ShortName, Unit, UnitTable};
 use crate::wire::client::HOLDS_TOLD_MAX;
 
 const EXAMPLES: &str = "Examples:
@@ -113,7 +113,8 @@ impl ShowStatement {
             listing.item(
                 || row(&entry, balance),
                 || {
-                    let mut value = json::value(&json::StatementEntryJson::new(self.account, &entry));
+                    let mut value =
+                        json::value(&json::StatementEntryJson::new(self.account, &entry, &UnitTable::current()));
                     let [number, text] = json::sum(balance.0);
                     value["balance"] = number;
                     value["balance_text"] = text;
@@ -164,9 +165,12 @@ impl ShowStatement {
             ("node", json!(node)),
             ("settled", json!(settled)),
             ("settled_text", json!(settled.to_string())),
-            ("holds", json!(holds.iter().map(json::HoldJson::from).collect::<Vec<_>>())),
+            (
+                "holds",
+                json!(holds.iter().map(|hold| json::HoldJson::new(hold, &UnitTable::current())).collect::<Vec<_>>()),
+            ),
         ];
-        head.extend(json::UnitJson::further_of(self.account).map(|unit| ("unit", json!(unit))));
+        head.extend(json::UnitJson::further_of(self.account, &UnitTable::current()).map(|unit| ("unit", json!(unit))));
         head.extend(report_gaps(layout, *node, told.gaps.as_ref(), Some(self.unsettled)));
         let mut listing = Listing::begin(layout, &head, "entries");
         if layout == ListFormat::Text {

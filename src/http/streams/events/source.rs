@@ -104,8 +104,9 @@ impl EventSource {
         query.count = end - last;
         let client = self.caller.client().await?;
         let page = client.statement_page(&query, READ_TIMEOUT).await?.told;
+        let units = client.known_units();
         let form = |entry: &crate::client::StatementEntry| {
-            (entry.number, event("entry", entry.number, &StatementEntryJson::new(account, entry)))
+            (entry.number, event("entry", entry.number, &StatementEntryJson::new(account, entry, &units)))
         };
         // A node that is behind, or that limits its work for one page, returns other entries than these.
         let is_whole = page.entries.iter().rev().map(|entry| entry.number).eq(last + 1..=end);

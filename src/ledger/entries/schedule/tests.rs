@@ -70,3 +70,15 @@ fn r19_a_repeated_refill_pays_no_period_that_the_new_store_has_paid() {
         assert_eq!(Some(lost.repeating(None, first_ms, now_ms).next_ms), lost.wanted_next_ms);
     }
 }
+
+#[test]
+fn e1_a_rule_inherits_the_grace_period_of_packs_only_within_its_unit() {
+    let points = crate::types::FurtherUnit::new("pts".parse().unwrap(), "PTS:0".parse().unwrap());
+    let units = UnitTable::default().with([points]).unwrap();
+    let rule = |prefix, rest_to: &str| ExpiryRule::new(prefix, rest_to.parse().unwrap());
+    let stored = [ExpiryRule { packs: true, grace_ms: 7, ..rule("p", "breakage@A") }];
+
+    let grace_ms = |new: ExpiryRule| new.completed(&stored, &units).ok().map(|rule| rule.grace_ms);
+    assert_eq!(grace_ms(rule("promo-", "breakage@A")), Some(7));
+    assert_eq!(grace_ms(rule("pts-", "pts-breakage@A")), Some(GRACE_MS));
+}

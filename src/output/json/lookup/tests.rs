@@ -45,6 +45,7 @@ fn outcome(found: Vec<Found>, silent: &[&str]) -> OutcomeJson {
         ID.into(),
         Payer::Any,
         &Findings { found, heard: [].into(), not_heard: not_heard.collect(), is_cut_short: false, next: None },
+        &UnitTable::default(),
     )
 }
 
@@ -82,7 +83,7 @@ fn a_refusal_is_only_final_if_a_retry_would_get_it() {
     };
     let asked = Payer::Part(account("alice..A@B"));
     assert_eq!(
-        OutcomeJson::of_findings(ID.into(), asked, &of_site).outcome,
+        OutcomeJson::of_findings(ID.into(), asked, &of_site, &UnitTable::default()).outcome,
         OutcomeCode::Refused,
         "only that site is asked"
     );
@@ -115,7 +116,7 @@ fn an_earlier_payment_is_reported_with_its_own_id_and_its_refunds() {
     let approval = Approval { origin: node("A"), seq: Seq(1), height: Some(Height(1)) };
     let mut receipt = Receipt::new(Outcome::Approved(approval), Some(ID.into()));
     receipt.refunded = Some(Amount::new(20));
-    let outcome = OutcomeJson::of(8u128.into(), &receipt, account("A"));
+    let outcome = OutcomeJson::of(8u128.into(), &receipt, account("A"), &UnitTable::default());
     let expected = (ID.into(), Some(ID.into()), Some(Amount::new(20)));
     assert_eq!((outcome.id, outcome.paid_before, outcome.refunded), expected);
 }

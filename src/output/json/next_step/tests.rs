@@ -145,7 +145,8 @@ fn r22_too_late_asks_for_a_new_id_only_if_the_site_says_that_the_order_came_late
 fn r22_a_change_of_state_needs_another_node_only_while_it_is_unsettled_at_an_offline_one() {
     let approval = |height| Receipt::from(Outcome::Approved(Approval { origin: node(), seq: Seq(1), height }));
     let steps = |receipt| {
-        let outcome = OutcomeJson::of(1.into(), &receipt, AccountId::of_node(node()));
+        let outcome =
+            OutcomeJson::of(1.into(), &receipt, AccountId::of_node(node()), &crate::types::UnitTable::default());
         [Connected, CutOff, OwnSite].map(|vantage| outcome.step_for(Purpose::StateChange(vantage)))
     };
     assert_eq!(steps(approval(None)), [Final, OtherNode, Final]);

@@ -8,26 +8,31 @@ use crate::ledger::{Action, Details, Found};
 use crate::output::json::Digits;
 use crate::output::json::fields::{ActionFields, DetailsJson};
 use crate::output::json::parties::PartiesJson;
-use crate::types::{AccountId, Amount};
+use crate::types::{AccountId, Amount, UnitTable};
 
 impl OutcomeJson {
     /// Adds the accounts and the amount of a payment.
-    pub(crate) fn moving(mut self, from: AccountId, to: AccountId, amount: Amount) -> Self {
-        self.terms.set_unit_of(from);
+    pub(crate) fn moving(mut self, from: AccountId, to: AccountId, amount: Amount, units: &UnitTable) -> Self {
+        self.terms.set_unit_of(from, units);
         let amount_text = Some(Digits(amount));
         Self { to: Some(to), amount: Some(amount), amount_text, ..self }.paid_by(Some(from))
     }
 
     /// Adds the content of the request.
-    pub(crate) fn asked(mut self, action: &Action, details: Option<&Details>) -> Self {
-        self.add_request((action, details), None);
+    pub(crate) fn asked(mut self, action: &Action, details: Option<&Details>, units: &UnitTable) -> Self {
+        self.add_request((action, details), None, units);
         self
     }
 
     /// Adds the content of the request. `payer` is the part that has decided, if that is another one than requested.
-    pub(crate) fn add_request(&mut self, (action, details): (&Action, Option<&Details>), payer: Option<AccountId>) {
+    pub(crate) fn add_request(
+        &mut self,
+        (action, details): (&Action, Option<&Details>),
+        payer: Option<AccountId>,
+        units: &UnitTable,
+    ) {
         let ActionFields { from, to, amount, open, .. } = action.into();
-        self.terms.add_request(action, details);
+        self.terms.add_request(action, details, units);
         self.terms.set_held(self.amount);
         self.from = payer.or(from);
         self.to = to;
@@ -38,8 +43,13 @@ impl OutcomeJson {
     }
 
     /// Like [`Self::add_request`].
-    pub(crate) fn answering(mut self, request: (&Action, Option<&Details>), payer: Option<AccountId>) -> Self {
-        self.add_request(request, payer);
+    pub(crate) fn answering(
+        mut self,
+        request: (&Action, Option<&Details>),
+        payer: Option<AccountId>,
+        units: &UnitTable,
+    ) -> Self {
+        self.add_request(request, payer, units);
         self
     }
 
@@ -69,10 +79,10 @@ impl OutcomeJson {
     }
 
     /// Adds the content of the request that used the id, and the refunds since.
-    pub(crate) fn described_by(mut self, found: &Found) -> Self {
+    pub(crate) fn described_by(mut self, found: &Found, units: &UnitTable) -> Self {
         match found.action() {
             action if found.was_never_seen() => self = self.paid_by(Some(action.account())),
-            action => self = self.asked(&action, found.details.as_ref()),
+            action => self = self.asked(&action, found.details.as_ref(), units),
         }
         Self { time_ms: found.time_ms, details: DetailsJson::of(found.details.as_ref()), ..self }
             .refunded(found.refunded)

@@ -196,5 +196,7 @@ fn entry_json(loss: &Loss) -> Option<EntryJson> {
     let Loss::Entry(LostEntry { entry, details, .. }) = loss else { return None };
     let action = entry.operation.action;
     let is_move = is_of_home(entry) && action.is_within_an_account() && !matches!(action, Action::Set { .. });
-    (!is_move).then(|| EntryJson::new(entry, None, Some(details).filter(|details| !details.is_empty())))
+    (!is_move).then(|| {
+        EntryJson::new(entry, None, Some(details).filter(|details| !details.is_empty()), &UnitTable::current())
+    })
 }

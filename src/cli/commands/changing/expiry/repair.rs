@@ -19,7 +19,7 @@ use crate::ledger::calendar::DAY_MS;
 use crate::output::json::OutcomeJson;
 use crate::output::render::outcome_text;
 use crate::types::shell::paxbank;
-use crate::types::{AccountId, Amount, Unit, nodes_text};
+use crate::types::{AccountId, Amount, Unit, UnitTable, nodes_text};
 use crate::wire::wall_clock_ms;
 
 /// Number of findings in the output for people. JSON has all of them.
@@ -254,7 +254,7 @@ impl Finding {
             Ok(receipt) if matches!(receipt.outcome, Outcome::Approved(_)) => Repair::Done,
             Ok(receipt) => {
                 let id = receipt.id.unwrap_or(0.into());
-                Repair::Failed(outcome_text(&OutcomeJson::of(id, &receipt, account)))
+                Repair::Failed(outcome_text(&OutcomeJson::of(id, &receipt, account, &UnitTable::current())))
             }
             Err(error) => Repair::Failed(error.to_string()),
         }

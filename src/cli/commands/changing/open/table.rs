@@ -37,7 +37,7 @@ use crate::ledger::details::composed::fit_reference;
 use crate::ledger::{Action, ExpiryRule, Wait, WholeBalance};
 use crate::output::json::OutcomeJson;
 use crate::output::render::outcome_text;
-use crate::types::{AccountId, Amount, NodeId, TransferId, Unit};
+use crate::types::{AccountId, Amount, NodeId, TransferId, Unit, UnitTable};
 use crate::wire::client::Referred;
 
 /// Number of accounts in progress. They share their blocks and syncs.
@@ -503,7 +503,7 @@ pub(super) fn check_approved(
     receipt: &Receipt,
     wait: Wait,
 ) -> Result<(), CommandFailure> {
-    let message = || outcome_text(&OutcomeJson::of(id, receipt, account));
+    let message = || outcome_text(&OutcomeJson::of(id, receipt, account, &UnitTable::current()));
     match &receipt.outcome {
         Outcome::Approved(approval) if approval.height.is_some() || wait == Wait::Local => Ok(()),
         Outcome::Approved(_) => Err(CommandFailure {

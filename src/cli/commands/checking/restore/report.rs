@@ -14,7 +14,7 @@ use crate::ledger::restore::continuation::{Ending, LastEntry, LeftOutReason, Los
 use crate::output::json::{self, EntryJson};
 use crate::output::render::{entry_text, set_totals};
 use crate::types::shell::paxbank;
-use crate::types::{NodeId, nodes_text};
+use crate::types::{NodeId, UnitTable, nodes_text};
 
 /// Maximum number of left-out entries of one log in the output for people. JSON has all of them.
 const ENTRIES_SHOWN: usize = 10;
@@ -117,7 +117,7 @@ fn node_json(node: NodeId, ending: &Ending) -> Value {
     json!({
         "last_seq": last.map(|last| last.seq), "last_time_ms": last.map(|last| last.time_ms),
         "store_height": ending.stores.get(&node),
-        "left_out": entries.map(|entry| EntryJson::new(entry, None, None)).collect::<Vec<_>>(),
+        "left_out": entries.map(|entry| EntryJson::new(entry, None, None, &UnitTable::current())).collect::<Vec<_>>(),
         "reason": left_out.map(|left_out| reason_text(node, left_out.reason)),
     })
 }

@@ -12,7 +12,7 @@ use crate::ledger::{Approval, Grounds};
 use crate::output::json::{self, Code, OutcomeCode, ReasonJson};
 use crate::output::render::{request_text_of, transfer_text};
 use crate::types::text::followed_by;
-use crate::types::{AccountId, Amount, NodeId, TransferId, Unit};
+use crate::types::{AccountId, Amount, NodeId, TransferId, Unit, UnitTable};
 use crate::wire::client::FailureCode;
 
 /// The answer of the client library about a line.
@@ -245,7 +245,7 @@ impl End {
         let undecided = |kind, code, why: String| {
             json::OutcomeJson::without_entry(id, kind, ReasonJson::new(Code::of_line(code), Some(why)))
         };
-        let of = |receipt: &Receipt| json::OutcomeJson::of(id, receipt, from);
+        let of = |receipt: &Receipt| json::OutcomeJson::of(id, receipt, from, &UnitTable::current());
         let outcome = match self {
             Self::UnderWay => undecided(OutcomeCode::Unknown, Why::Interrupted.code(), Why::Interrupted.to_string()),
             Self::Approved(approval) => of(&Outcome::Approved(*approval).into()),
@@ -259,7 +259,7 @@ impl End {
         };
         let amount = outcome.amount.unwrap_or(amount);
         let from = if let Self::Decided(receipt) = self { receipt.payer.unwrap_or(from) } else { from };
-        let outcome = outcome.moving(from, to, amount);
+        let outcome = outcome.moving(from, to, amount, &UnitTable::current());
         match order {
             Some(leg) => outcome.of_leg(leg),
             None => outcome,

@@ -18,7 +18,7 @@ use crate::client::Client;
 use crate::ledger::Block;
 use crate::output::json::event::PaymentFeed;
 use crate::platform::streams::is_stdout_pipe;
-use crate::types::{Hash, Height};
+use crate::types::{Hash, Height, UnitTable};
 
 /// The flags for lines of payments.
 #[derive(Args)]
@@ -192,7 +192,7 @@ impl PaymentLines {
         if self.position.check_block(block)? {
             for event in events {
                 let id = self.position.webhook_id(block, event.index);
-                let mut line = event.to_json();
+                let mut line = event.to_json(&UnitTable::current());
                 line["position"] = id.as_str().into();
                 self.batch.push(line.to_string());
                 self.newest_line = Some(id);

@@ -23,7 +23,7 @@ use crate::output::json::event::{PaymentEvent, PaymentFeed};
 use crate::output::render::{action_text, details_text};
 use crate::types::entropy::Entropy;
 use crate::types::mask::mask_cards;
-use crate::types::{AccountId, Hash, Height};
+use crate::types::{AccountId, Hash, Height, UnitTable};
 use crate::wire::client::Status;
 use crate::wire::clock::system_clock_ms;
 
@@ -194,7 +194,7 @@ impl Webhook {
             let details = event.details.as_deref();
             let message = WebhookRequest {
                 id: self.position.webhook_id(block, index),
-                body: event.to_json().to_string(),
+                body: event.to_json(&UnitTable::current()).to_string(),
                 payment: format!("{}{}, id {}", action_text(&entry), details_text(details), entry.operation.id),
             };
             self.position.move_to(block, index);

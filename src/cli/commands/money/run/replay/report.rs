@@ -12,7 +12,7 @@ use crate::input::table::SkippedRows;
 use crate::ledger::{Action, Details, Metadata};
 use crate::output::json::{self, Code, OutcomeCode, OutcomeJson, ReasonJson};
 use crate::output::render::{action_text_of, details_text, transfer_text};
-use crate::types::{Amount, TransferId, Unit};
+use crate::types::{Amount, TransferId, Unit, UnitTable};
 use crate::wire::client::FailureCode;
 
 /// The result of a row.
@@ -86,7 +86,7 @@ impl RowEnd {
 
     fn outcome(&self, row: &LostApproval) -> OutcomeJson {
         let (outcome, code, why) = match self {
-            Self::Answered(id, receipt) => return OutcomeJson::of(*id, receipt, row.from()),
+            Self::Answered(id, receipt) => return OutcomeJson::of(*id, receipt, row.from(), &UnitTable::current()),
             Self::Failed(_) if self.is_conflict() => {
                 (OutcomeCode::NotSent, "conflict", "its payer has used the reference for another payment".to_owned())
             }
@@ -155,7 +155,7 @@ impl ReplayReport {
 
         if self.output == Output::Json {
             let outcome = match action_of(row) {
-                Some(action) => outcome.asked(&action, None),
+                Some(action) => outcome.asked(&action, None, &UnitTable::current()),
                 None => outcome,
             };
             let mut json = json::value(&outcome);
