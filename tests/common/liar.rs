@@ -114,13 +114,7 @@ impl Liar {
             ShopMessage::Settled(Settled { number, height: Height(u64::MAX), not_heard: None }),
             ShopMessage::RosterRequest { has: Some(number) },
             ShopMessage::Routine {},
-            ShopMessage::Roster(Roster {
-                version: number,
-                since: 0,
-                has_majority: false,
-                has_beat: true,
-                sites: [].into(),
-            }),
+            ShopMessage::Roster(Roster { version: number, since: 0, has_majority: false, sites: [].into() }),
             ShopMessage::Allowance(AllowanceNotice {
                 is_held: true,
                 last_seq: Seq(0),

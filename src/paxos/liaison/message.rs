@@ -75,9 +75,6 @@ pub struct Roster {
     pub since: u64,
     /// True if the sender and the voters to which it has links are a majority.
     pub has_majority: bool,
-    /// Always true. Only shops of release 0.17.0 read it, and send no ROUTINE without it.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub has_beat: bool,
     pub sites: BTreeMap<NodeId, SiteState>,
 }
 

@@ -110,12 +110,6 @@ impl OwnRoster {
     fn changes_since(&self, since: u64) -> ShopMessage {
         let changed = self.sites.iter().filter(|(_, (_, changed))| *changed > since);
         let sites = changed.map(|(node, (site, _))| (*node, site.clone())).collect();
-        ShopMessage::Roster(Roster {
-            version: self.version,
-            since,
-            has_majority: self.has_majority(),
-            has_beat: true,
-            sites,
-        })
+        ShopMessage::Roster(Roster { version: self.version, since, has_majority: self.has_majority(), sites })
     }
 }

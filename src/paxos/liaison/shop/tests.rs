@@ -30,7 +30,7 @@ fn settled(count: u64, not_heard: &str) -> ToLiaison {
 /// Returns a roster of A, in which the shop T is on.
 fn roster(since: u64, count: u64, has_majority: bool) -> ToLiaison {
     let sites = [(node("T"), SiteState { is_on: true, ..SiteState::default() })].into();
-    let roster = Roster { version: Serial { epoch: EPOCH, count }, since, has_majority, has_beat: true, sites };
+    let roster = Roster { version: Serial { epoch: EPOCH, count }, since, has_majority, sites };
     ToLiaison::Delivered(node("A"), ShopMessage::Roster(roster))
 }
 
