@@ -6,7 +6,7 @@
 
 use std::time::Duration;
 
-use actix::{Context, Handler};
+use actix::{Context, Handler, Message as ActixMessage};
 use tracing::{Level, debug, debug_span, enabled};
 
 use super::LedgerActor;
@@ -14,7 +14,7 @@ use super::batches::UnansweredBatch;
 use super::turns::Undecided;
 use crate::actors::message::{StopWaiting, Submit, SubmitOrder};
 use crate::actors::shared::task::{after_mailbox, next_turn};
-use crate::ledger::{Answer, Deadline, Leg, Metadata, Order, Request, Ticket};
+use crate::ledger::{Answer, Answers, Deadline, Leg, Metadata, Order, Request, Ticket};
 use crate::types::TransferId;
 
 /// Maximum number of answers that wait for a store that does not answer. Further requests get `busy`.
@@ -22,6 +22,18 @@ const HELD_MAX: usize = 100_000;
 
 /// A decision that is unwritten for so long means that the disk hangs.
 const STALLED: Duration = Duration::from_secs(1);
+
+/// Submits an order that a connection has checked. Every order of a client enters the Ledger this way.
+#[derive(Clone, ActixMessage)]
+#[rtype(result = "()")]
+pub struct SubmitChecked {
+    /// The order.
+    pub submit: SubmitOrder,
+    /// The number of further units that the check knew.
+    pub units_known: usize,
+    /// True if the order has plain transfers, and their client has the right to advances (A15).
+    pub may_borrow: bool,
+}
 
 /// Orders of one leg, which are decided when the mailbox is empty, or before any other order.
 #[derive(Default)]
@@ -31,9 +43,25 @@ pub(super) struct SingleOrders {
     tickets: Vec<Ticket>,
 }
 
+impl Handler<SubmitChecked> for LedgerActor {
+    type Result = ();
+
+    fn handle(&mut self, SubmitChecked { submit, units_known, may_borrow }: SubmitChecked, ctx: &mut Context<Self>) {
+        if !self.uses_newer_unit(&submit.order, units_known) {
+            return self.gather(submit, may_borrow, ctx);
+        }
+
+        // The client retries, and its connection checks the order again (U5).
+        let busy = (0..).map(|index| (Ticket { batch: 0, index }, Answer::Busy)).take(submit.order.len());
+        for (_, answers) in Answers::by_batch(busy) {
+            submit.reply_to.do_send(answers.numbered_from(submit.tag));
+        }
+    }
+}
+
 impl LedgerActor {
-    /// Takes the order of a client's connection.
-    pub(super) fn gather(&mut self, submit: SubmitOrder, may_borrow: bool, ctx: &mut Context<Self>) {
+    /// Keeps a single leg for a step with others, and passes any other order on.
+    fn gather(&mut self, submit: SubmitOrder, may_borrow: bool, ctx: &mut Context<Self>) {
         let is_single = matches!(&submit.order, Order::Legs { legs, .. } if legs.len() == 1);
         let may_wait = !self.turns.has_undecided() && self.outbox.held().answers < HELD_MAX && !self.is_stalled();
         if !is_single || !may_wait {

@@ -1,5 +1,4 @@
-//! The Ledger's messages about *further units*, those besides the bank's own: the request to add one, and orders that
-//! were checked before the bank got one.
+//! The Ledger's messages about *further units*, those besides the bank's own.
 //!
 //! A connection checks amounts and limits in the units that the node knows at that moment. No order may be approved in
 //! a unit that the bank got after this check (U5, U6).
@@ -11,8 +10,8 @@ use tokio::sync::oneshot;
 
 use super::LedgerActor;
 use super::turns::Undecided;
-use crate::actors::message::{Collected, SubmitOrder};
-use crate::ledger::{Answer, Answers, Change, Ticket};
+use crate::actors::message::Collected;
+use crate::ledger::{Change, Order};
 use crate::types::{AccountId, FurtherUnit};
 
 /// Asks the Ledger for a further unit. The answer comes as for any other change of the bank.
@@ -31,18 +30,6 @@ pub struct AddUnit {
 #[derive(Debug, ActixMessage)]
 #[rtype(result = "Option<AccountId>")]
 pub(crate) struct FindAccountOf(pub(crate) FurtherUnit);
-
-/// Submits an order that a connection has checked.
-#[derive(Clone, ActixMessage)]
-#[rtype(result = "()")]
-pub struct SubmitChecked {
-    /// The order.
-    pub submit: SubmitOrder,
-    /// The number of further units that the check knew.
-    pub units_known: usize,
-    /// True if the order has plain transfers, and their client has the right to advances (A15).
-    pub may_borrow: bool,
-}
 
 impl Handler<AddUnit> for LedgerActor {
     /// An existing account that would count in the unit. Nothing is requested then.
@@ -67,25 +54,14 @@ impl Handler<FindAccountOf> for LedgerActor {
     }
 }
 
-impl Handler<SubmitChecked> for LedgerActor {
-    type Result = ();
-
-    fn handle(&mut self, SubmitChecked { submit, units_known, may_borrow }: SubmitChecked, ctx: &mut Context<Self>) {
-        let units = self.core.bank().units();
-        let is_outdated = units.further().len() > units_known
-            && submit.order.transfers().any(|(request, _)| units.position_of(request.from) > units_known);
-        if !is_outdated {
-            return self.gather(submit, may_borrow, ctx);
-        }
-        // The client retries, and its connection checks the order again.
-        let busy = (0..).map(|index| (Ticket { batch: 0, index }, Answer::Busy)).take(submit.order.len());
-        for (_, answers) in Answers::by_batch(busy) {
-            submit.reply_to.do_send(answers.numbered_from(submit.tag));
-        }
-    }
-}
-
 impl LedgerActor {
+    /// Returns true if an order pays in a unit that the bank got after its first `units_known` further units.
+    pub(super) fn uses_newer_unit(&self, order: &Order, units_known: usize) -> bool {
+        let units = self.core.bank().units();
+        units.further().len() > units_known
+            && order.transfers().any(|(request, _)| units.position_of(request.from) > units_known)
+    }
+
     /// Decides all transfers that wait for their turn, because the next block adds a unit.
     pub(super) fn decide_before_new_unit(&mut self, ctx: &mut Context<Self>) {
         self.decide_gathered(ctx);

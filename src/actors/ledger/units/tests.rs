@@ -3,9 +3,11 @@ use std::sync::Arc;
 
 use super::super::tests::{approved, ledger_of};
 use super::*;
+use crate::actors::ledger::SubmitChecked;
+use crate::actors::message::SubmitOrder;
 use crate::ledger::effect::Urgency;
 use crate::ledger::{
-    Bank, Block, Deadline, Described, Details, Genesis, Leg, Manner, Opening, Order, Past, Request, Wait,
+    Answer, Bank, Block, Deadline, Described, Details, Genesis, Leg, Manner, Opening, Order, Past, Request, Wait,
 };
 use crate::node::testing::{Recorder, Sent, node};
 use crate::paxos::roles::RoleMessage::Apply;
