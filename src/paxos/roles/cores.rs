@@ -128,6 +128,7 @@ impl Proposer {
     fn dispatch(&mut self, message: ToProposer) -> Vec<ProposerAction> {
         match message {
             ToProposer::Settle(last) => self.on_settle(last),
+            ToProposer::GiveUpOffer => self.on_offer_given_up(),
             ToProposer::Gather { ticket, shop, givers } => self.on_gather(ticket, shop, givers),
             ToProposer::Promise(from, promise) => self.on_promise(from, promise),
             ToProposer::Composed(collection, composition) => self.on_composed(collection, composition),

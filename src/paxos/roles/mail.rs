@@ -70,6 +70,7 @@ pub enum ToLearner {
 #[rtype(result = "()")]
 pub enum ToProposer {
     Settle(Option<ArrivalNumber>),
+    GiveUpOffer,
     Promise(NodeId, Promise),
     Composed(CollectionNumber, Composition),
     EntriesDurable(CollectionNumber),

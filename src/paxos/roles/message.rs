@@ -66,6 +66,8 @@ pub enum RoleMessage {
     /// The number is the last request that waits for the settlement. With `None`, only the entries of this node have to
     /// be settled.
     Settle(Option<ArrivalNumber>),
+    /// The Ledger no longer waits for the proposer to which its log may be offered (S13).
+    GiveUpOffer,
     /// The answer to [`Self::Compose`].
     Composed {
         /// Number of the collection.

@@ -48,6 +48,7 @@ pub fn route(me: NodeId, message: RoleMessage, mut post: impl FnMut(Mail)) {
         // From the Ledger.
         M::Examined(answer) => post(Acceptor(ToAcceptor::Examined(answer))),
         M::Settle(last) => post(Proposer(ToProposer::Settle(last))),
+        M::GiveUpOffer => post(Proposer(ToProposer::GiveUpOffer)),
         M::Composed { collection, composition } => post(Proposer(ToProposer::Composed(collection, composition))),
         M::EntriesDurable(collection) => post(Proposer(ToProposer::EntriesDurable(collection))),
         M::Chosen(height, hash) => {

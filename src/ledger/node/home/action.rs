@@ -27,6 +27,9 @@ pub enum HomeAction {
     /// Asks to get this node's newest entries into a block without waiting for the end of the settlement in progress,
     /// because a customer waits for them (S13). This action has no answer.
     OfferAgain,
+    /// Reports that this home no longer waits for the settlement in progress, because a customer waits and its proposer
+    /// may hang (S13). The next [`Self::Settle`] replaces that settlement. This action has no answer.
+    GiveUpSettlement,
     /// Asks a node for funds of accounts that have too little here and a balance there.
     Pull(NodeId, Vec<Lack>),
     /// Reports the end of a collection that began after [`Home::collect`](super::Home::collect) was called. Its blocks
@@ -68,6 +71,8 @@ impl HomeAction {
             Self::Pull(..) => WaitsFor::Nothing,
             // The log leaves in a PROMISE, which waits until it is durable (R7).
             Self::OfferAgain => WaitsFor::Nothing,
+            // The message reports nothing from this node's disk, and must arrive before the next request.
+            Self::GiveUpSettlement => WaitsFor::Nothing,
             // The collection cannot end without a PROMISE from this node's acceptor. That PROMISE contains the log, and
             // waits until the log is durable (R7, R9).
             Self::Settle(_) if blocks_unwritten <= BLOCKS_AHEAD_MAX => WaitsFor::Nothing,

@@ -306,9 +306,12 @@ fn r6_a_node_goes_on_offering_its_log_after_a_collection_that_found_nothing() {
 }
 
 #[test]
-fn s13_a_request_that_needs_all_logs_ends_the_wait_for_an_offer() {
+fn s13_a_request_for_all_logs_ends_the_wait_for_an_offer_once_the_ledger_has_given_that_up() {
     let mut proposer = follower();
+    let _ = proposer.on_offer_given_up();
     let _ = proposer.on_settle(None);
-    assert_eq!(proposer.on_settle(Some(0)), [], "no request waits");
+    assert_eq!(proposer.on_settle(Some(1)), [], "the ledger has not given up this offer");
+
+    let _ = proposer.on_offer_given_up();
     assert_eq!(sent(&proposer.on_settle(Some(1))).len(), 3);
 }

@@ -8,7 +8,7 @@ use super::bill::Need;
 use super::patience::move_wait_end;
 use super::pending::PendingOrder;
 use crate::ledger::node::home::parts::AwaitedMove;
-use crate::ledger::node::home::{ArrivalNumber, Home, Step};
+use crate::ledger::node::home::{ArrivalNumber, Home, HomeAction, Step};
 
 impl Home {
     /// Sets the time in milliseconds within which all peers answer. It is 0 if none is far.
@@ -89,8 +89,9 @@ impl Home {
     pub(super) fn end_overdue_move_waits(&mut self, step: &mut Step) {
         while let Some(number) = self.pending.first_overdue_move(self.clock.now()) {
             // The opening may have been offered to a proposer that hangs, so the collection does not wait for it.
-            if !self.pending.needs_collection() {
+            if self.pending.is_settling() && !self.pending.needs_collection() {
                 self.pending.end_settlement();
+                step.actions.push(HomeAction::GiveUpSettlement);
             }
             self.collect_for(step, number);
         }

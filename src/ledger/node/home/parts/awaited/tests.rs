@@ -32,6 +32,7 @@ fn requests(effects: &Effects) -> Vec<String> {
         Effect::Act(HomeAction::Settle(None)) => Some("settle".to_owned()),
         Effect::Act(HomeAction::Settle(Some(_))) => Some("collect".to_owned()),
         Effect::Act(HomeAction::OfferAgain) => Some("offer again".to_owned()),
+        Effect::Act(HomeAction::GiveUpSettlement) => Some("give up".to_owned()),
         _ => None,
     };
     effects.iter().filter_map(describe).collect()
@@ -118,7 +119,7 @@ fn s13_an_overdue_move_is_followed_by_a_collection() {
 fn s13_the_collection_after_an_overdue_move_does_not_wait_for_the_settlement_of_the_opening() {
     with_far_peers(&[("alice@A", 100)], |sites| {
         drop(pay_at_b(sites, 1, 10));
-        assert_eq!(requests(&pass_time(sites.running("B"), 600)), ["collect"]);
+        assert_eq!(requests(&pass_time(sites.running("B"), 600)), ["give up", "collect"]);
     });
 }
 
