@@ -78,7 +78,7 @@ use settings::{ToldSettings, VoterAddresses};
 pub struct NetworkTiming {
     /// The timeout for a connection, and for the peer's HELLO on it.
     pub connect: Duration,
-    /// The timeout after which a silent connection is closed. Links send at least two frames within it.
+    /// The timeout after which a silent connection is closed.
     pub silence: Duration,
     /// The timeout for the peer to accept the next part of a frame.
     pub frame: Duration,
@@ -89,15 +89,19 @@ pub struct NetworkTiming {
     pub retry_max: Duration,
 }
 
+impl NetworkTiming {
+    pub(crate) const DEFAULT: Self = Self {
+        connect: Duration::from_secs(3),
+        silence: Duration::from_secs(5),
+        frame: Duration::from_secs(30),
+        retry_min: Duration::from_millis(50),
+        retry_max: Duration::from_millis(500),
+    };
+}
+
 impl Default for NetworkTiming {
     fn default() -> Self {
-        Self {
-            connect: Duration::from_secs(3),
-            silence: Duration::from_secs(5),
-            frame: Duration::from_secs(30),
-            retry_min: Duration::from_millis(50),
-            retry_max: Duration::from_millis(500),
-        }
+        Self::DEFAULT
     }
 }
 

@@ -52,9 +52,8 @@ pub struct PersistenceTiming {
 /// share the write of the next vote, and the proposer makes one or two writes before it asks for that vote.
 const POSTPONED_WRITES: u32 = 4;
 
-/// Upper limit of the delay from [`POSTPONED_WRITES`]. If a block stayed unwritten for longer, the nodes that voted for
-/// it would suspect a crashed proposer, and start a needless round of Paxos.
-const POSTPONED_MAX: Duration = Duration::from_millis(500);
+/// Upper limit of the delay from [`POSTPONED_WRITES`].
+pub(crate) const POSTPONED_MAX: Duration = Duration::from_millis(500);
 
 /// Number of writes that may overtake a queued read. Payments wait for writes, but a busy node must not starve readers.
 const WRITES_BEFORE_READ_MAX: u32 = 8;
@@ -67,6 +66,9 @@ const HEAD_WAIT_MAX: Duration = Duration::from_millis(500);
 
 /// Time between two checks of the store's owner and location.
 const CHECK_INTERVAL: Duration = Duration::from_secs(2);
+
+// Even an idle node runs a script while a command watches its Redis.
+const _: () = assert!(CHECK_INTERVAL.as_millis() < crate::store::redis::activity::WATCHED_FOR.as_millis());
 
 /// Duration after which an unfinished job of the store counts as hung.
 const HUNG_AFTER: Duration = Duration::from_secs(10);

@@ -14,6 +14,10 @@ use std::time::Duration;
 use super::signals::has_arrived;
 use crate::platform::streams::{OutputStream, PIPE_WRITE_BYTES, stays_full};
 
+/// The length of one wait for room in a pipe, and the number of such waits after a signal.
+const POLL_MS: u8 = 100;
+const POLLS_AFTER_SIGNAL: u8 = 20;
+
 thread_local! {
     /// Set during [`on_one_line`]. Contains true once the line has begun.
     static JOINED_LINE: Cell<Option<bool>> = const { Cell::new(None) };
@@ -47,8 +51,10 @@ pub(super) fn to_stderr(text: &str) -> io::Result<()> {
 /// Starts a thread that ends the process if a signal has arrived, and a write to stdout or stderr does not return.
 pub(super) fn start_watchdog() {
     const CHECK_INTERVAL: Duration = Duration::from_millis(500);
-    /// Longer than the limit of `wait_for_room`, after which the command can still clean up.
     const BLOCKED_MAX: Duration = Duration::from_secs(4);
+    // `wait_for_room` gives up first, because the command can then still clean up.
+    const _: () = assert!((POLL_MS as u128 * POLLS_AFTER_SIGNAL as u128) < BLOCKED_MAX.as_millis());
+
     // A blocked write holds the lock of its stream.
     let is_blocked = || {
         let (probing, probed) = mpsc::channel::<()>();
@@ -74,8 +80,6 @@ fn chunks(text: &str) -> impl Iterator<Item = &[u8]> {
 
 /// Fails if a signal has arrived, and the reader then takes nothing for two seconds.
 fn wait_for_room(stream: &impl OutputStream) -> io::Result<()> {
-    const POLL_MS: u8 = 100;
-    const POLLS_AFTER_SIGNAL: u8 = 20;
     /// The polls without room since a signal. Both streams share them, because they may be the same pipe.
     static STALLED_POLLS: AtomicU8 = AtomicU8::new(0);
 

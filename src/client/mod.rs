@@ -146,6 +146,7 @@ pub(crate) use paying::delivery::{Delivery, Intent};
 pub(crate) use paying::keys;
 pub(crate) use paying::leg::LegKind;
 pub use paying::leg::{OneLeg, OrderError};
+pub(crate) use paying::order::DEFAULT_DEADLINE;
 pub use paying::order::{AccountChange, ManyLegs, Order};
 pub use paying::prepared::Legs;
 pub(crate) use paying::prepared::PreparedLeg;

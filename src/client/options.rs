@@ -23,16 +23,20 @@ pub struct ClientOptions {
     pub transfers_per_call: usize,
 }
 
+impl ClientOptions {
+    pub(crate) const DEFAULT: Self = Self {
+        cluster: None,
+        connect_within: Duration::from_secs(2),
+        try_within: Duration::from_secs(3),
+        retry_delay_min: Duration::from_millis(20),
+        retry_delay_max: Duration::from_secs(1),
+        calls_in_flight: 4,
+        transfers_per_call: 1_024,
+    };
+}
+
 impl Default for ClientOptions {
     fn default() -> Self {
-        Self {
-            cluster: None,
-            connect_within: Duration::from_secs(2),
-            try_within: Duration::from_secs(3),
-            retry_delay_min: Duration::from_millis(20),
-            retry_delay_max: Duration::from_secs(1),
-            calls_in_flight: 4,
-            transfers_per_call: 1_024,
-        }
+        Self::DEFAULT
     }
 }

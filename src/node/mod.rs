@@ -46,8 +46,8 @@ use tracing::info;
 
 use crate::actors::board::{BankSummary, Board, ReadStatus};
 use crate::actors::ledger::{
-    ProposeChange, ReadAllowances, ShareBacklogs, UseAdvanceAlso, UseClock, UseFloats, UseOverdrafts, UseSiteLimits,
-    UseSteadyClock,
+    BEAT_MARGIN, ProposeChange, ReadAllowances, ShareBacklogs, UseAdvanceAlso, UseClock, UseFloats, UseOverdrafts,
+    UseSiteLimits, UseSteadyClock,
 };
 use crate::actors::liaison::{IncomingShop, ToShopNetwork};
 use crate::actors::message::{
@@ -55,7 +55,8 @@ use crate::actors::message::{
     Outgoing, ReadBank, ReadBlocks, ReadClock, SettleNow, Stop, Submit, SubmitOrder,
 };
 use crate::actors::narration::{narrate, start_text};
-use crate::actors::network::Acquainted;
+use crate::actors::network::{Acquainted, NetworkTiming};
+use crate::actors::persistence::POSTPONED_MAX;
 pub use crate::actors::persistence::PersistenceTiming;
 pub use crate::actors::proposer::ProposerTiming;
 pub use crate::actors::reconcile::ReconcileTiming;
@@ -69,6 +70,7 @@ use crate::ledger::{
     Order, Overdraft, Request, SiteAllowance, SiteLimits,
 };
 use crate::paxos::BlocksRequest;
+use crate::paxos::liaison::BEAT;
 use crate::service::{ClientPorts, SlowOrders};
 use crate::store::{RecoverOptions, Recovered, StoreError, StoreHost};
 use crate::types::entropy::Entropy;
@@ -172,8 +174,8 @@ pub struct Timing {
     pub settle_age: Option<Duration>,
 }
 
-impl Default for Timing {
-    fn default() -> Self {
+impl Timing {
+    pub(crate) const DEFAULT: Self = {
         let ms = Duration::from_millis;
         Self {
             // A proposer that waits too little takes the ballot from another one that is settling a full block. If the
@@ -191,6 +193,23 @@ impl Default for Timing {
             heartbeat: ms(500),
             settle_age: Some(ms(2_000)),
         }
+    };
+}
+
+const _: () = {
+    let Timing { watch, heartbeat, settle_age: Some(settle_age), .. } = Timing::DEFAULT else { panic!() };
+
+    // The nodes that have voted for an unwritten block would suspect a crashed proposer, and start a needless round.
+    assert!(POSTPONED_MAX.as_millis() < watch.as_millis());
+    // One late HELLO does not close a connection.
+    assert!(2 * heartbeat.as_millis() < NetworkTiming::DEFAULT.silence.as_millis());
+    // The entries of shops can wait for the beat (D9).
+    assert!(BEAT.as_millis() + BEAT_MARGIN.as_millis() <= settle_age.as_millis());
+};
+
+impl Default for Timing {
+    fn default() -> Self {
+        Self::DEFAULT
     }
 }
 

@@ -22,9 +22,10 @@ pub const PROTOCOL_VERSION: u32 = 14;
 /// The highest version of the peer protocol. Two nodes use the highest version that both know.
 pub const PROTOCOL_NEWEST: u32 = 14;
 
-/// The `version` that a HELLO claims to need. It is below [`PROTOCOL_VERSION`], so that a node that is too old leaves
-/// the refusal to this one. The logs of both then say which node to upgrade, whichever has dialled.
+/// The `version` that a HELLO claims to need. A node that is too old therefore leaves the refusal to this one. The logs
+/// of both then say which node to upgrade, whichever has dialled.
 pub const HELLO_VERSION: u32 = 2;
+const _: () = assert!(HELLO_VERSION < PROTOCOL_VERSION && PROTOCOL_VERSION <= PROTOCOL_NEWEST);
 
 /// Returns the lowest protocol version that a node needs for a chain of this format level.
 pub const fn protocol_for(level: u8) -> u32 {

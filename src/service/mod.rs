@@ -52,7 +52,7 @@ use crate::ledger::answers::Facts;
 use crate::ledger::{Answer, Answers};
 use crate::wire::access::Access;
 use crate::wire::access::identity::Fingerprint;
-use crate::wire::client::{Failure, FailureCode, ReplyBody, TRANSFERS_MAX, TransferOutcome};
+use crate::wire::client::{CALL_LIMITS, Failure, FailureCode, ReplyBody, TRANSFERS_MAX, TransferOutcome};
 use crate::wire::delays::{Delay, Delays};
 use crate::wire::reach::Budget;
 use crate::wire::shortcut::DirectReply;
@@ -81,8 +81,9 @@ pub const WINDOW: usize = 4 * TRANSFERS_MAX;
 /// Size of a call without transfers in the [`WINDOW`].
 pub const QUESTION: usize = WINDOW / 32;
 
-/// Maximum time for which a client can wait. A connection may be idle for longer.
-const WITHIN_MAX: Duration = Duration::from_secs(240);
+/// Maximum time for which a client can wait.
+pub(crate) const WITHIN_MAX: Duration = Duration::from_secs(240);
+const _: () = assert!(WITHIN_MAX.as_millis() < CALL_LIMITS.idle.as_millis());
 
 /// Maximum number of outcome frames that wait for the socket. Further outcomes wait in their calls, and are sent
 /// together.

@@ -32,7 +32,7 @@ use super::check::{conflict, encode_epoch, epoch_after, other_epoch, other_head}
 use super::{STORE_WAIT, Store, StoreError, Stream, Write, field};
 use crate::types::{Epoch, NodeId};
 
-mod activity;
+pub(crate) mod activity;
 mod address;
 mod advice;
 mod archived;

@@ -39,7 +39,7 @@ pub use super::status::{Levels, State, Status};
 pub use super::turnover::{Sellers, Turnover, TurnoverLine, TurnoverPage, TurnoverQuery};
 pub use super::version::{CLIENT_PROTOCOL_NEWEST, CLIENT_PROTOCOL_VERSION, client_protocol_for};
 pub use super::welcome::Welcome;
-use crate::ledger::{Details, Request, Wait};
+use crate::ledger::{Details, OPERATION_BYTES_MAX, Request, Wait};
 use crate::types::codec::ValueReader;
 use crate::types::{AccountId, Amount, TransferId};
 pub use call::CallBody;
@@ -52,8 +52,9 @@ pub const CALL_LIMITS: FrameLimits =
 /// Maximum length of a reply in bytes: a page of blocks that ends with the largest one.
 pub const REPLY_BYTES_MAX: usize = 16 << 20;
 
-/// Maximum number of transfers in a call. With the longest names they fit into the frame.
+/// Maximum number of transfers in a call.
 pub const TRANSFERS_MAX: usize = 8_192;
+const _: () = assert!(TRANSFERS_MAX * OPERATION_BYTES_MAX < CALL_LIMITS.bytes_max);
 
 /// Maximum number of transfers in a call with details, which are longer than transfers.
 pub const DESCRIBED_MAX: usize = 2_048;

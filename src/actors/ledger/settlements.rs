@@ -29,7 +29,7 @@ use crate::paxos::liaison::{BEAT, gather_meanwhile};
 use crate::types::{NodeId, Seq};
 
 /// Time for the request of a shop, and for the round that follows the beat.
-const BEAT_MARGIN: Duration = Duration::from_millis(200);
+pub(crate) const BEAT_MARGIN: Duration = Duration::from_millis(200);
 
 /// The requests for a settlement that are not sent yet, and their timing.
 pub(super) struct Settlements {

@@ -16,6 +16,7 @@ use super::sockets::{listen, local_address};
 use super::store_advice::{add_configured_bank, cannot_start, warn_of_another_store};
 use super::{PreviousRun, origin};
 use crate::actors::board::Room;
+use crate::actors::network::NetworkTiming;
 use crate::cli::CommandFailure;
 use crate::ledger::Genesis;
 use crate::node::server::{Server, ServerConfig};
@@ -29,8 +30,9 @@ use crate::types::{NodeId, nodes_text};
 /// Time that a node waits for other nodes at its start.
 ///
 /// If it was the first node of its bank and has lost its store, the nodes that were added later connect within this
-/// time. They try twice a second.
+/// time.
 const LISTEN_FIRST: Duration = Duration::from_secs(1);
+const _: () = assert!(2 * NetworkTiming::DEFAULT.retry_max.as_millis() <= LISTEN_FIRST.as_millis());
 
 /// A duration that no process reaches.
 const NEVER: Duration = Duration::from_hours(100 * 365 * 24);

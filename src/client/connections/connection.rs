@@ -22,8 +22,9 @@ use super::steady::{CLOCK_WITHIN, READING_AGE_MAX, ROUND_TRIP_MAX, SteadyReading
 use super::tasks::{read, write};
 use super::test_clock::TestClock;
 use super::units::KnownUnits;
-use crate::client::Client;
 use crate::client::error::NodeError;
+use crate::client::{Client, ClientOptions};
+use crate::ledger::home::BUDGET_MS;
 use crate::ledger::voters::SITES_MAX;
 use crate::types::NodeId;
 use crate::wire::client::{Call, CallBody, REPLY_BYTES_MAX, ReplyBody};
@@ -444,6 +445,9 @@ fn within(until: Instant) -> Duration {
     let left = until.saturating_duration_since(Instant::now());
     left.saturating_sub((left / 10).min(Duration::from_millis(500)))
 }
+
+// A till's budget ends within the first try, because a repeated refusal has fewer facts.
+const _: () = assert!((BUDGET_MS as u128) < ClientOptions::DEFAULT.try_within.as_millis() * 9 / 10);
 
 /// Locks a mutex, also after a panic of another holder: each change under these locks is a single step.
 pub(crate) fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {

@@ -6,10 +6,12 @@ use std::time::Duration;
 use super::delivery::Intent;
 use super::leg::{LegKind, OneLeg};
 use super::schedules::change_of_schedule;
+use crate::ledger::home::WAIT_MS_MAX;
 use crate::ledger::{AccountState, Action, Details, DetailsError, End, Price, Refill, Schedule, Wait};
 use crate::types::{AccountId, AccountList, Amount, NodeId, TransferId};
 
-const DEFAULT_DEADLINE: Duration = Duration::from_secs(10);
+pub(crate) const DEFAULT_DEADLINE: Duration = Duration::from_secs(10);
+const _: () = assert!((WAIT_MS_MAX as u128) < DEFAULT_DEADLINE.as_millis());
 
 /// A request that moves or reserves money, or changes an account. Pass it to
 /// [`Client::send`](crate::client::Client::send).

@@ -46,6 +46,7 @@ const WITHIN_MS_MIN: u64 = 500;
 
 /// Maximum timeout in milliseconds. Proxies give up at about that time.
 const WITHIN_MS_MAX: u64 = 60_000;
+const _: () = assert!(WITHIN_MS_MAX as u128 <= crate::service::WITHIN_MAX.as_millis());
 
 impl Default for Within {
     fn default() -> Self {

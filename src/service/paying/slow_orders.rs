@@ -10,7 +10,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 use tracing::warn;
 
-use crate::client::locked;
+use crate::client::{ClientOptions, locked};
 use crate::ledger::{Order, Wait};
 use crate::service::Service;
 use crate::types::mask::mask_reference;
@@ -24,8 +24,9 @@ const SLOW_IF_SETTLED: Duration = Duration::from_secs(5);
 const LINES_PER_MINUTE: usize = 10;
 const MINUTE: Duration = Duration::from_secs(60);
 
-/// The longest pause after which a call with the same id continues an order. Clients pause for a second at most.
+/// The longest pause after which a call with the same id continues an order.
 const RETRIED_WITHIN: Duration = Duration::from_secs(2);
+const _: () = assert!(ClientOptions::DEFAULT.retry_delay_max.as_millis() < RETRIED_WITHIN.as_millis());
 const ATTEMPTS_MAX: usize = 256;
 
 /// An order in progress. It has no notes or metadata, because those may be personal data.

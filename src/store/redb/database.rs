@@ -22,15 +22,18 @@ use super::super::record::{self, BlocksFileEnd, Kind, WalState};
 use super::super::{StoreError, Stream, VisitField};
 use super::file::{LockedFile, WritePriority};
 use super::tables::Tables;
+use super::wal::{HALF_PAGES, PAGE};
 
 pub(super) const FIELDS: TableDefinition<'static, &str, &[u8]> = TableDefinition::new("fields");
 
 /// State of the other files: the [`WalState`], and [`BlocksFileEnd`] if there is a blocks file.
 pub(super) const WAL: TableDefinition<'static, &str, &[u8]> = TableDefinition::new("wal");
 
-/// Cache of the database. The default of redb would grow to a gigabyte for each node. Half of it must hold what is
-/// folded at once, up to half of the write-ahead log: redb writes pages twice if they do not fit.
+/// Cache of the database. The default of redb would grow to a gigabyte for each node.
 pub(super) const CACHE_BYTES: usize = 32 << 20;
+
+// Half of the write-ahead log may be folded at once, and redb writes pages twice unless they fit into half of its cache.
+const _: () = assert!(HALF_PAGES * PAGE as u64 <= CACHE_BYTES as u64 / 2);
 
 pub(super) const fn table(stream: Stream) -> TableDefinition<'static, u64, &'static [u8]> {
     TableDefinition::new(stream.name())

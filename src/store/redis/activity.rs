@@ -13,8 +13,8 @@ use super::look::connect_despite_settings;
 use super::{RedisAddress, RedisStore};
 use crate::store::StoreError;
 
-/// A time in which even an idle node runs a script.
-const WATCHED_FOR: Duration = Duration::from_secs(3);
+/// The time for which a Redis is watched for the scripts of a running node.
+pub(crate) const WATCHED_FOR: Duration = Duration::from_secs(3);
 
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 

@@ -23,6 +23,7 @@ use crate::types::shell::quoted;
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 /// Longer than a sync of a working disk. After this time, the node retries.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
+const _: () = assert!(super::replicas::REPLICA_TIMEOUT.as_millis() < RESPONSE_TIMEOUT.as_millis());
 /// Time after which a process logs that its first connection hangs.
 const REPORT_SILENCE_AFTER: Duration = Duration::from_millis(700);
 

@@ -33,6 +33,7 @@ const TIME_MAX_MS: u64 = (1 << 48) - 1;
 /// How far the horizon of a lost store is ahead of the clocks (R16, R18). It covers clients whose clocks are a
 /// little ahead. Clients that generate their own ids cannot pay for this long.
 pub(crate) const HORIZON_AHEAD: Duration = Duration::from_secs(3);
+const _: () = assert!(HORIZON_AHEAD.as_millis() < IDS_AHEAD_MAX.as_millis());
 
 /// How long a node's report of its own clock overrides reports of other nodes about that clock, in milliseconds.
 /// Otherwise nodes would pass on a wrong time for ever after it was corrected.

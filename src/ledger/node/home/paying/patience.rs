@@ -21,9 +21,9 @@ pub(crate) const PATIENCE_MS: u64 = 1_500;
 /// Like [`PATIENCE_MS`], for an order without a fixed price, and for the refund of another shop's sale.
 const LONG_PATIENCE_MS: u64 = 5_000;
 
-/// The time for all waiting of a till's request. It ends before a client's first call does, after 2.7 seconds, because
-/// a repeated refusal has fewer facts.
+/// The time for all waiting of a till's request.
 pub(crate) const BUDGET_MS: u64 = 2_600;
+const _: () = assert!(PATIENCE_MS < BUDGET_MS);
 
 /// The longest wait of a till. A refund that has searched for its whole budget still has its patience.
 pub(crate) const WAIT_MS_MAX: u64 = BUDGET_MS + LONG_PATIENCE_MS;
@@ -33,6 +33,7 @@ const ANSWER_MS: u64 = 1_000;
 
 /// The shortest time for which an order awaits a move. Near peers have no measured timeout.
 const MOVE_WAIT_MS_MIN: u64 = 250;
+const _: () = assert!(MOVE_WAIT_MS_MIN < PATIENCE_MS);
 
 /// The time for the writes of two blocks, which a peer timeout may not cover.
 const WRITES_MS: u64 = 100;
