@@ -397,6 +397,7 @@ impl ClientConnection {
         if call.decided.is_empty() || call.path.direct.is_some() {
             self.ready.push_back(slot);
         }
+        debug_assert!(answers.len() <= call.open, "the Ledger answers each request once");
         call.open = call.open.saturating_sub(answers.len());
         call.decided.reserve(answers.len());
 
@@ -424,7 +425,10 @@ impl ClientConnection {
         // Only some answers have facts. Both lists have the same order, so one pass matches them.
         let mut outcomes = call.decided[before..].iter_mut();
         for (number, Facts { paid, split, .. }) in answers.facts() {
-            let Some(outcome) = outcomes.find(|outcome| outcome.index() == slot_and_index(*number).1) else { break };
+            let outcome = outcomes.find(|outcome| outcome.index() == slot_and_index(*number).1);
+            debug_assert!(outcome.is_some(), "facts are in the order of their answers");
+            let Some(outcome) = outcome else { break };
+
             if let Some(paid) = paid {
                 outcome.set_paid(*paid);
             }

@@ -396,6 +396,13 @@ pub(in crate::client) fn interrupted(id: TransferId) -> Receipt {
     Outcome::Unknown(Unknown { id, why: Why::Interrupted }).into()
 }
 
+/// Returns the receipt for a request whose result a bug has lost. Panics in debug builds.
+#[track_caller]
+pub(in crate::client) fn missing_result(id: TransferId) -> Receipt {
+    debug_assert!(false, "the request {id} has no result");
+    interrupted(id)
+}
+
 impl From<Outcome> for Receipt {
     fn from(outcome: Outcome) -> Self {
         Self::new(outcome, None)

@@ -10,7 +10,7 @@ use super::checked_leg::CheckedLeg;
 use super::delivery::Delivery;
 use super::holds::{LOOKUP_WITHIN, default_end, is_approved_hold};
 use super::leg::LegKind;
-use super::receipt::interrupted;
+use super::receipt::missing_result;
 use crate::client::{Client, ClientError, Details, Receipt, Refusal};
 use crate::ledger::{Manner, Price, ReferenceKind};
 use crate::types::{AccountId, Amount, Hasher, TransferId};
@@ -27,7 +27,7 @@ impl Client {
             let group = [release_leg(old, hold), hold.clone()];
             let mut receipts = self.decide_legs(&group, Delivery { together: true, ..delivery }).await;
             // The receipts are taken from the end: first the new hold's, then the release's.
-            let mut pop_receipt = || receipts.pop().unwrap_or_else(|| Ok(interrupted(hold.id)));
+            let mut pop_receipt = || receipts.pop().unwrap_or_else(|| Ok(missing_result(hold.id)));
             let held = pop_receipt()?;
             let released = pop_receipt();
             let was_never_released = released.as_ref().is_ok_and(|one| one.refusal() == Some(Refusal::Expired));

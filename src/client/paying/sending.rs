@@ -24,7 +24,7 @@ use super::checked_leg::CheckedLeg;
 use super::delivery::{Delivery, Intent};
 use super::forgotten::has_expired;
 use super::leg::LegKind;
-use super::receipt::interrupted;
+use super::receipt::missing_result;
 use super::states::StateChange;
 use super::transfers::{AccountRequest, LegRequest};
 use crate::client::{Client, ClientError, ClockLead, Receipt};
@@ -80,7 +80,7 @@ impl Client {
         let tells_accounts = (till.is_some() || leg.manner.is_alone) && leg.kind != LegKind::Record;
         let mut results =
             self.send_legs(std::slice::from_ref(leg), Delivery { tells_balance, tells_accounts, ..delivery }).await;
-        let mut result = results.pop().unwrap_or_else(|| Ok(interrupted(leg.id)));
+        let mut result = results.pop().unwrap_or_else(|| Ok(missing_result(leg.id)));
 
         if let Ok(receipt) = &mut result {
             receipt.complete_accounts(till.as_ref());
@@ -90,12 +90,14 @@ impl Client {
 
     /// Has each leg decided by its site. The results have the order of `legs`.
     pub(in crate::client) async fn send_legs(&self, legs: &[CheckedLeg], delivery: Delivery) -> Vec<LegResult> {
-        match legs {
+        let results = match legs {
             _ if delivery.intent != Intent::Pay => self.give_up(legs, delivery).await,
             _ if legs.iter().any(CheckedLeg::opens_payee) => self.open_and_send(legs, delivery).await,
             _ if legs.iter().any(CheckedLeg::is_void) => self.send_with_voids(legs, delivery).await,
             _ => self.dispatch(legs, delivery).await,
-        }
+        };
+        debug_assert_eq!(results.len(), legs.len(), "each leg has one result");
+        results
     }
 
     /// Chooses the site of each leg, sends it there, and describes the results.
@@ -209,6 +211,7 @@ fn needs_new_id(result: &LegResult, is_given: bool, ids_used: usize, left: Durat
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::client::paying::receipt::interrupted;
     use crate::client::{NodeError, Outcome, Refusal};
     use crate::ledger::Grounds;
     use crate::types::Height;

@@ -27,7 +27,7 @@ use tokio::time::{Instant, sleep_until};
 use tracing::debug;
 
 use super::delivery::{Delivery, Intent};
-use super::receipt::{Receipt, interrupted};
+use super::receipt::{Receipt, missing_result};
 use crate::client::attempt::GRACE;
 use crate::client::connections::calls::BatchResult;
 use crate::client::connections::connection::NodeConnection;
@@ -119,7 +119,7 @@ impl Client {
         delivery: Delivery,
     ) -> Result<Receipt, ClientError> {
         let result = self.orders(&[request], delivery.without_deadline()).await.pop();
-        result.unwrap_or_else(|| Ok(interrupted(request.id))).map(Receipt::of_account_order)
+        result.unwrap_or_else(|| Ok(missing_result(request.id))).map(Receipt::of_account_order)
     }
 
     /// Sends requests to their homes.

@@ -18,7 +18,7 @@ use super::{LEGS_AT_ONCE, search_time};
 use crate::client::paying::checked_leg::TopUp;
 use crate::client::paying::forgotten::has_expired;
 use crate::client::paying::keys::reference_for;
-use crate::client::paying::receipt::interrupted;
+use crate::client::paying::receipt::{interrupted, missing_result};
 use crate::client::paying::sending::LegResult;
 use crate::client::paying::transfers::AccountRequest;
 use crate::client::{
@@ -63,7 +63,7 @@ impl Client {
             let result_of = |(leg, opening): (&CheckedLeg, AfterOpening)| match (opening, &failure_of_group) {
                 (Break(failure), _) => for_leg(leg, failure, false),
                 (Continue(_), Some(failure)) => for_leg(leg, failure.clone(), true),
-                (Continue(_), None) => results.next().unwrap_or_else(|| Ok(interrupted(leg.id))),
+                (Continue(_), None) => results.next().unwrap_or_else(|| Ok(missing_result(leg.id))),
             };
             legs.iter().zip(openings).map(result_of).collect()
         })

@@ -98,6 +98,7 @@ impl Client {
             let conclude = move |(index, route): (usize, Route)| {
                 let leg = &legs[index];
                 let answer = if let Route::To(_) = route { results.next() } else { None };
+                debug_assert!(answer.is_some() || !matches!(route, Route::To(_)), "each sent leg has a result");
                 async move {
                     let answer = answer.unwrap_or_else(|| Ok(interrupted(leg.id)));
                     let Some(request) = requests[index] else { return (leg.clone(), answer) };

@@ -232,7 +232,10 @@ impl Service {
         queries: Vec<PastQuery>,
         durable: Option<Height>,
     ) -> Result<Vec<Past>, Failure> {
-        self.ask_for_order(index, |reply_to| Question::Past(queries, reply_to), durable).await
+        let count = queries.len();
+        let pasts = self.ask_for_order(index, |reply_to| Question::Past(queries, reply_to), durable).await?;
+        debug_assert_eq!(pasts.len(), count, "a missing answer would make a used reference look new");
+        Ok(pasts)
     }
 
     /// Like [`Service::ask_past`], for any question.

@@ -42,6 +42,7 @@ impl Service {
         let asked = queries.clone();
         let question = |reply_to| Question::Payers(asked, unsettled, reply_to);
         let answers = self.ask_for_order(index, question, Some(height)).await?;
+        debug_assert_eq!(answers.len(), queries.len(), "the index answers each query");
 
         let mut answers = queries.into_iter().zip(answers);
         for leg in refunds {

@@ -7,7 +7,7 @@ use tokio::time::{Instant, sleep_until};
 
 use crate::client::paying::decision::{Decision, decision};
 use crate::client::paying::forgotten::has_expired;
-use crate::client::paying::receipt::interrupted;
+use crate::client::paying::receipt::{interrupted, missing_result};
 use crate::client::reading::asking::{Missed, MoreAnswers, Retry, is_impossible_part};
 use crate::client::{Client, ClientError, NodeError, Outcome, Payer, Receipt, Refusal, Unknown, Why, moment_after};
 use crate::ledger::Answer;
@@ -100,7 +100,7 @@ impl Client {
                 let unknown = receipts.into_values().filter(is_unknown).min_by_key(has_expired);
                 Ok(unknown.unwrap_or_else(|| interrupted(id)))
             }
-            (Decision::Approved(part), _) => Ok(receipts.remove(&part).unwrap_or_else(|| interrupted(id))),
+            (Decision::Approved(part), _) => Ok(receipts.remove(&part).unwrap_or_else(|| missing_result(id))),
             (Decision::Never, _) => Ok(receipts.remove(&account).unwrap_or_else(|| interrupted(id))),
         }
     }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use crate::client::paying::receipt::interrupted;
+use crate::client::paying::receipt::missing_result;
 use crate::client::paying::transfers::Cancelling;
 use crate::client::{Client, ClientError, Delivery, Outcome, Payer, Receipt, Unknown, Why, moment_after};
 use crate::ledger::{Verdict, Wait};
@@ -26,14 +26,14 @@ impl Client {
         let mut results = self
             .orders(&[Cancelling { id, account: part }], Delivery::new(Wait::Local, deadline).without_deadline())
             .await;
-        let receipt = match results.pop().unwrap_or_else(|| Ok(interrupted(id))) {
+        let receipt = match results.pop().unwrap_or_else(|| Ok(missing_result(id))) {
             Ok(receipt) => receipt.for_request(id).by(part),
             Err(error) => return self.find_approval(id, Payer::Part(part)).await.ok_or(error),
         };
 
         let mut receipts = BTreeMap::from([(part, receipt)]);
         self.resolve_cancellations(id, Payer::Part(part), until, &mut receipts).await;
-        let receipt = receipts.remove(&part).unwrap_or_else(|| interrupted(id));
+        let receipt = receipts.remove(&part).unwrap_or_else(|| missing_result(id));
 
         if !part.is_remote_part() || !matches!(receipt.outcome, Outcome::Refused(_)) {
             return Ok(receipt);
