@@ -92,6 +92,11 @@ impl Gaps {
         Self::of(status).filter(|gaps| gaps.is_cut_off || gaps.is_behind)
     }
 
+    /// Returns true if nothing is missing but shops that have stopped with everything settled.
+    pub(crate) fn are_only_closed_shops(&self) -> bool {
+        !self.closed.is_empty() && self.not_heard == self.closed && !self.is_cut_off && !self.is_behind
+    }
+
     /// Returns a sentence for people about the answer of this node.
     #[doc(hidden)]
     pub fn text(&self, node: NodeId) -> String {

@@ -140,9 +140,6 @@ export async function keepTrying(element, load) {
     return undefined;
 }
 
-/** The header of a file that lacks only shops which have closed with everything settled. A file has no field for that. */
-const ONLY_CLOSED = /^node \S+ cannot reach ([^;]+), so [^;]+; \1 stopped with everything settled$/;
-
 /**
  * Saves an answer as a file, once all of it has arrived. A plain link could not send the token.
  * Returns a warning if the node says that entries may be missing, and otherwise ''.
@@ -163,8 +160,8 @@ export async function download(path, name, edit) {
     Object.assign(document.createElement('a'), { href, download: name }).click();
     setTimeout(() => URL.revokeObjectURL(href), 60_000);
 
-    const gaps = response.headers.get('Paxbank-Incomplete');
-    return gaps && !ONLY_CLOSED.test(gaps) ? 'Entries may be missing from the file, because a site is unreachable or behind.' : '';
+    const isIncomplete = response.headers.has('Paxbank-Incomplete') && !response.headers.has('Paxbank-Only-Closed');
+    return isIncomplete ? 'Entries may be missing from the file, because a site is unreachable or behind.' : '';
 }
 
 /** A new id for a payment, a ULID: with it, the payment is made once, however often it is sent. */

@@ -183,6 +183,9 @@ async fn download<Query: 'static, F: Future<Output = Result<TableChunk<Query>, P
     Ok(attachment(name, node, gaps.as_ref()).streaming(iter([Ok(lines([header])), Ok(rows)]).chain(rest)))
 }
 
+/// The header of a file that lacks only shops which have stopped with everything settled.
+const ONLY_CLOSED: &str = "paxbank-only-closed";
+
 /// Returns the head of a response with a table.
 pub(super) fn attachment(name: &str, node: NodeId, gaps: Option<&Gaps>) -> HttpResponseBuilder {
     let mut response = HttpResponse::Ok();
@@ -190,6 +193,9 @@ pub(super) fn attachment(name: &str, node: NodeId, gaps: Option<&Gaps>) -> HttpR
     response.insert_header((CONTENT_DISPOSITION, format!("attachment; filename=\"{name}.csv\"")));
     if let Some(gaps) = gaps {
         response.insert_header((super::cut_off::INCOMPLETE, gaps.text(node)));
+        if gaps.are_only_closed_shops() {
+            response.insert_header((ONLY_CLOSED, "true"));
+        }
     }
     response
 }
@@ -197,4 +203,21 @@ pub(super) fn attachment(name: &str, node: NodeId, gaps: Option<&Gaps>) -> HttpR
 /// Joins rows, each with its line feed.
 pub(in crate::http) fn lines(rows: impl IntoIterator<Item = String>) -> Bytes {
     rows.into_iter().map(|row| row + "\n").collect::<String>().into()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_file_is_marked_if_it_lacks_only_closed_shops() {
+        let [hq, north, south]: [NodeId; 3] = ["hq", "north", "south"].map(|name| name.parse().unwrap());
+        let is_marked = |gaps: Gaps| attachment("list", hq, Some(&gaps)).finish().headers().contains_key(ONLY_CLOSED);
+        let closed = || Gaps { not_heard: [south].into(), closed: [south].into(), ..Gaps::default() };
+
+        assert!(is_marked(closed()));
+        assert!(!is_marked(Gaps { not_heard: [north, south].into(), ..closed() }));
+        assert!(!is_marked(Gaps { is_behind: true, ..closed() }));
+        assert!(!is_marked(Gaps { is_cut_off: true, ..closed() }));
+    }
 }
