@@ -232,30 +232,39 @@ impl ClientConnection {
     /// Like [`ClientConnection::new`], over any kind of socket.
     pub(crate) fn over(service: Service, stream: Socket, number: u64, listener: Recipient<Gone>) -> Self {
         Self {
+            // The node
             encoder: units::ReplyEncoder::new(&service.ports),
             service,
             counts: None,
             clock: None,
             statements: Err(NO_INDEX),
-            stream: Some(stream),
             access: None,
             forwards: Arc::new(Semaphore::new(0)),
+
+            // The client
             caller: Caller::Anybody,
             from: None,
             vouched: None,
             introduced: None,
             audit: None,
+
+            // The socket
+            stream: Some(stream),
             number,
             listener,
             pulse: Rc::new(Pulse::new()),
             outcomes: None,
+            closing: false,
+
+            // Open calls
             calls: BTreeMap::new(),
             last_slot: 0,
             queued: VecDeque::new(),
             ready: VecDeque::new(),
             deadlines: BTreeSet::new(),
             next_timer: None,
-            closing: false,
+
+            // Tasks, which begin when the actor starts
             listening: None,
             questions: None,
             answerers: None,

@@ -101,11 +101,15 @@ impl Gaps {
     #[doc(hidden)]
     pub fn text(&self, node: NodeId) -> String {
         let mut clauses = Vec::new();
+
+        // A site that no later clause explains has no link to this node.
         let explained = [&self.waiting, &self.replaying, &self.slow, &self.unasked, &self.unconfirmed];
         let unlinked = explained.into_iter().fold(self.not_heard.clone(), |rest, sites| &rest - sites);
         if !unlinked.is_empty() || self.is_behind || self.not_heard.is_empty() {
             clauses.push(self.text_about_links(node, &unlinked));
         }
+
+        // Sites that are connected, but were not heard.
         if !self.slow.is_empty() {
             clauses.push(format!("{}, so the newest entries made there may be missing", unresponsive_text(&self.slow)));
         }
@@ -120,6 +124,8 @@ impl Gaps {
                 nodes_text(&self.unconfirmed)
             ));
         }
+
+        // Entries that are known, but not in the chain yet.
         if !self.waiting.is_empty() {
             clauses.push(format!("{}, and are not settled", waiting_text(&self.waiting)));
         }
@@ -127,6 +133,7 @@ impl Gaps {
             clauses
                 .push(format!("sales of {} that a restore has lost are not replayed yet", nodes_text(&self.replaying)));
         }
+
         if !self.closed.is_empty() {
             clauses.push(self.text_about_closed_shops());
         }

@@ -35,16 +35,13 @@ impl Client {
         delivery: Delivery,
     ) -> BoxFuture<'a, Vec<LegResult>> {
         Box::pin(async move {
-            let mut legs = legs.to_vec();
-            let errors = self.add_payers_for_old_sites(&mut legs, delivery).await;
+            let (sendable, errors) = self.with_omitted_payers(legs.to_vec(), delivery).await;
             if delivery.together
                 && let Some(error) = errors.values().next()
             {
                 return vec![Err(error.clone()); legs.len()];
             }
 
-            let sendable = legs.into_iter().enumerate().filter(|(position, _)| !errors.contains_key(position));
-            let sendable: Vec<_> = sendable.map(|(_, leg)| leg).collect();
             let mut results = self.decide_as_listed(&sendable, delivery).await;
             for (position, error) in errors {
                 results.insert(position, Err(error));
@@ -53,13 +50,13 @@ impl Client {
         })
     }
 
-    /// Adds the omitted payers, which come last. Returns the errors of the legs that must not be sent, by position.
-    async fn add_payers_for_old_sites(
+    /// Returns the legs that can be sent, with their omitted payers at the end, and the errors of the others by position.
+    async fn with_omitted_payers(
         &self,
-        legs: &mut [CheckedLeg],
+        mut legs: Vec<CheckedLeg>,
         delivery: Delivery,
-    ) -> BTreeMap<usize, ClientError> {
-        let old_sites = self.find_old_sites(legs, delivery).await;
+    ) -> (Vec<CheckedLeg>, BTreeMap<usize, ClientError>) {
+        let old_sites = self.find_old_sites(&legs, delivery).await;
 
         // The legs of one order may divide a hold among themselves. The first one then ends it for the other payers.
         let mut by_hold: BTreeMap<_, Vec<usize>> = BTreeMap::new();
@@ -92,7 +89,9 @@ impl Client {
                 Err(error) => errors.extend(positions.into_iter().map(|position| (position, error.clone()))),
             }
         }
-        errors
+
+        let sendable = legs.into_iter().enumerate().filter(|(position, _)| !errors.contains_key(position));
+        (sendable.map(|(_, leg)| leg).collect(), errors)
     }
 
     /// Connects with the sites of the legs that may omit payers, and returns the old ones. If an unreachable site later

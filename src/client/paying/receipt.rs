@@ -198,48 +198,61 @@ impl Receipt {
     #[inline]
     pub(crate) fn new(outcome: Outcome, paid_before: Option<TransferId>) -> Self {
         Self {
+            // The decision
             outcome,
             paid_before,
             id: paid_before,
-            payer: None,
-            amount: None,
-            accounts: Vec::new(),
-            kept: None,
-            kept_may_be_outdated: false,
             id_known: false,
-            other_payments: Vec::new(),
-            balance: None,
-            payee_balance: None,
-            balances: BTreeMap::new(),
-            hold_state: None,
-            may_be_charged: false,
-            would_suffice: None,
-            payable: None,
-            refunded: None,
+            payer: None,
+            credited: None,
+            is_payment: true,
+            is_repeated: false,
+
+            // Amounts
+            amount: None,
+            lacks_amount: false,
             paid: None,
             rest: None,
             parts: Vec::new(),
             out_of_reach: BTreeMap::new(),
-            not_heard: BTreeSet::new(),
+            left_behind: None,
+
+            // Balances afterwards
+            accounts: Vec::new(),
+            balance: None,
+            payee_balance: None,
+            balances: BTreeMap::new(),
+
+            // Refunds
+            refunded: None,
+            lacks_refunds: paid_before.is_some(),
+            kept: None,
+            kept_may_be_outdated: false,
+            other_payments: Vec::new(),
+
+            // Holds
+            hold_state: None,
+            may_be_charged: false,
+            until_ms: None,
+
+            // Changes of an account
+            state: None,
             can_still_pay: None,
             still_frozen: false,
-            ids_from_ms: None,
-            site_clock_ms: None,
-            until_ms: None,
-            state: None,
-            left_behind: None,
             affected_refills: Vec::new(),
+            swept: Vec::new(),
+
+            // Circumstances of a refusal or an unknown outcome
+            would_suffice: None,
+            payable: None,
             obstacle: None,
             advice: None,
+            not_heard: BTreeSet::new(),
             waiting: BTreeSet::new(),
             slow: BTreeSet::new(),
-            swept: Vec::new(),
-            credited: None,
-            is_payment: true,
-            lacks_refunds: paid_before.is_some(),
-            lacks_amount: false,
-            is_repeated: false,
             came_late: false,
+            ids_from_ms: None,
+            site_clock_ms: None,
         }
     }
 

@@ -19,7 +19,7 @@ const HOLDS_MAX: usize = 16;
 /// Time limit for each further search if a node is unreachable.
 const FURTHER_WITHIN: Duration = Duration::from_secs(2);
 
-/// A hold, and what has become of it.
+/// A hold with its state and its charge.
 pub(in crate::client) struct FollowedHold {
     pub(in crate::client) hold: Referred,
     /// `None` if no node that responds can prove the state, or if the charge was not found.
@@ -44,7 +44,7 @@ impl Client {
         Ok(findings)
     }
 
-    /// Returns a page of the requests with a name. With a site, asks only that.
+    /// Returns a page of the requests with a name. If `site` is given, only that site is asked.
     pub(in crate::client) async fn find_requests(
         &self,
         site: Option<NodeId>,
@@ -86,7 +86,7 @@ impl Client {
         let mut others = self.nodes_to_ask(None, within).await?;
         others.retain(|node| !silent.contains(node) && !requests.heard.contains(node));
 
-        // A site that is cut off still refunds what it knows itself.
+        // A failure is ignored, so that an offline site can still refund its own sales.
         let options = ReferOptions { any_request: true, ..ReferOptions::default() };
         let until = Instant::now() + within.min(FURTHER_WITHIN);
         if let Ok(more) = self.ask_for_pages(others, name, &options, &|_| false, until).await {
@@ -144,9 +144,9 @@ impl Client {
 impl Findings<Referred> {
     /// Returns true if a batch with this key may have payments that no search by the key can find.
     ///
-    /// Of the legs with references of their own, only the first record the key (K4). Earlier releases had that limit for all
-    /// legs. Half of the recording legs are enough for a doubt, because some may have been refused, and a batch with two
-    /// keys records each with every other leg.
+    /// Only the first [`RECORDING_LEGS`] legs with their own references record the key (K4). Earlier releases had that
+    /// limit for all legs. Half as many results already suggest a longer batch, because some legs may have been refused,
+    /// and a batch with two keys records each key with every other leg.
     pub(crate) fn may_lack_rest_of_batch(&self, key: &str) -> bool {
         let is_generated =
             |text: &str| text.rsplit_once('#').is_some_and(|(_, number)| text == reference_for(key, number));

@@ -21,25 +21,25 @@ pub struct CardRefill {
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
 pub enum RefillObstacle {
-    /// A stolen shop can name any card as the successor.
+    /// No full node has confirmed the replacement. A stolen shop could name any card as the successor.
     #[error("only a limited site has made the replacement")]
     Unconfirmed,
-    /// One home decides a refill.
+    /// The successor has another home than the refill's other account, so no single node could decide the refill.
     #[error("the new card has another home site")]
     OtherHome,
-    /// The successor is the refill's other account.
+    /// The successor is the refill's other account, so it would pay itself.
     #[error("the new card would refill itself")]
     SameAccount,
-    /// An account has at most one refill.
+    /// The successor already has a refill, and cannot have two.
     #[error("the new card has its own refill")]
     OwnRefill,
-    /// A pack account has no refill.
+    /// The successor has packs, which exclude a refill.
     #[error("the new card has packs")]
     HasPacks,
-    /// Somebody may have set a second refill meanwhile.
+    /// The refill has missed a whole period, in which an operator may have set another one.
     #[error("it has missed a whole period since the replacement")]
     MissedPeriod,
-    /// A reason of a later version.
+    /// The node has a later version, and has sent an unknown reason.
     #[error("of a reason that only a later version of paxbank knows")]
     #[serde(other)]
     Other,

@@ -55,6 +55,7 @@ struct Explanation<'a> {
 impl Explanation<'_> {
     fn statement(&self) -> String {
         match &self.refusal {
+            // Funds, accounts and sites
             Refusal::InsufficientFunds { spendable, .. } => match self.unreachable() {
                 Some(unreachable) if self.receipt.would_suffice == Some(true) => {
                     format!("Only {} is available here, because {unreachable}.", self.unit.show(*spendable))
@@ -72,6 +73,8 @@ impl Explanation<'_> {
             Refusal::NotHome { home } => format!("The request went to the wrong site. Send it to node {home}."),
             Refusal::CutOff { total, .. } => self.offline(*total),
             Refusal::TooLate => self.too_late(),
+
+            // States of accounts
             Refusal::AccountExpired { account } => self.expired(*account),
             Refusal::Frozen if self.only_payer().is_some_and(|payer| payer.replaced_by.is_some()) => REPLACED.into(),
             Refusal::Frozen => {
@@ -94,9 +97,13 @@ impl Explanation<'_> {
             Refusal::NotEmpty => "The account cannot be closed, because it still has funds, holds or unpaid advances. \
                 Pay out its balance, charge or release the holds, and repay the advances first."
                 .into(),
+
+            // Ids and groups
             Refusal::Cancelled => "The request was cancelled.".into(),
             Refusal::Expired => "The id is too old, and no settled payment has it. Use a new id.".into(),
             Refusal::Together => "Another payment of the same group was refused, so none of them was made.".into(),
+
+            // Refunds
             Refusal::UnknownPayment => "The payment to refund was not found. A refund must go from the payee of that \
                 payment back to its payer."
                 .into(),
@@ -111,6 +118,8 @@ impl Explanation<'_> {
                      its own sales offline, a site must keep the takings: use its own sales account, or to_at (--to-at)."
                 )
             }
+
+            // Holds
             Refusal::NotHeld => {
                 "The hold was not found. It has expired, was charged or released, or is for another payee.".into()
             }
@@ -119,6 +128,8 @@ impl Explanation<'_> {
                  run paxbank holds."
                     .into()
             }
+
+            // Names and units
             Refusal::NameOfShare { .. } => {
                 "The name is reserved for a site balance of another account. Choose a name without two dots.".into()
             }
@@ -128,6 +139,8 @@ impl Explanation<'_> {
             Refusal::OtherUnit => "The accounts use different units. To exchange one unit for another, send two \
                 payments as a group."
                 .into(),
+
+            // The access file
             Refusal::SiteLimit => {
                 "The limits of this site do not allow the request. They are set under [site.NAME] in \
                 the access file."
@@ -139,6 +152,8 @@ impl Explanation<'_> {
             Refusal::Withheld => {
                 "The payment was declined. Only clients that may read the payer's account can see the reason.".into()
             }
+
+            // Expiry dates and refills
             Refusal::NoExpiryRule => "No expiry rule covers the account. Add one with paxbank expiry.".into(),
             Refusal::HasPacks => {
                 "The account has packs, so it can have neither an expiry date nor a refill. Use a second account for that.".into()
@@ -147,6 +162,7 @@ impl Explanation<'_> {
             Refusal::OtherHome => "A refill must be paid by an account with the same home site, and cannot go to a \
                 single site balance."
                 .into(),
+
             Refusal::Other { code } => format!("Refused with the code {code}. Upgrade paxbank for an explanation."),
         }
     }

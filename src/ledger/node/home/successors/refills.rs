@@ -24,9 +24,11 @@ impl<'a> RefillMove<'a> {
     /// Returns the move that the refill of an account needs. If its source is replaced too, that is the second move.
     pub(in crate::ledger::node::home) fn of(local: &'a LocalBank, account: AccountId) -> Option<Self> {
         let refill = local.refill_of(account).filter(|refill| !refill.is_stopped)?;
-        let of_source = || Succession::of(local, local.bank.whole_of(refill.source));
-        let succession =
-            Succession::of(local, account).or_else(|| of_source().filter(|_| is_in_use(local, account)))?;
+        let succession = match Succession::of(local, account) {
+            Some(own) => own,
+            None if is_in_use(local, account) => Succession::of(local, local.bank.whole_of(refill.source))?,
+            None => return None,
+        };
         Some(Self { account, refill, succession })
     }
 
