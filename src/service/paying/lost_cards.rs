@@ -138,7 +138,7 @@ impl Service {
         }
 
         self.look_up_past(index, std::slice::from_mut(&mut first), None).await?;
-        for Described { request, past, .. } in first.parts_mut() {
+        for Described { request, past, .. } in first.shares_mut() {
             past.used = past.used.or_else(|| entry_of(&settled, request.from));
         }
         Ok(Some(first))

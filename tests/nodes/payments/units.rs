@@ -48,6 +48,18 @@ async fn commands_take_amounts_in_the_unit_and_json_keeps_whole_numbers() {
 }
 
 #[tokio::test]
+async fn an_http_client_that_connected_before_the_unit_was_named_uses_it() {
+    let bank = http::bank(10_000, &["A"]).await;
+    let http = Http::of(&bank, "A").await;
+    let pay = |amount: u64| json!({ "from": "A", "to": "B", "amount": amount, "reference": format!("N-{amount}") });
+    assert_eq!(http.post("/v1/transfers", &pay(50)).await.0, 200);
+
+    assert_eq!(run_json(&bank, "unit EUR --yes").await.0, 0);
+    let (_, refused) = http.post("/v1/transfers", &pay(1_000_000)).await;
+    assert!(refused["reason"]["message"].as_str().unwrap().contains("99.50 EUR"), "{refused}");
+}
+
+#[tokio::test]
 async fn a_repeated_supply_creates_money_only_once() {
     let bank = Bank::start(Stores::Redb, 100).await;
     for _ in 0..2 {
