@@ -53,6 +53,9 @@ impl Client {
                 let within_ms = millis(left);
                 let read = CallBody::WholeBalance { account, read: ReadLevel::Fresh, seen: Height(0), within_ms };
                 drop(self.try_once(site, delivery.until, read).await);
+                if self.knows_sale(site, sale, delivery.left() / 2).await? {
+                    break;
+                }
             }
             sleep(delays.next().unwrap_or_default().min(until.saturating_duration_since(Instant::now()))).await;
         }

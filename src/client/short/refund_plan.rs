@@ -365,6 +365,11 @@ impl<'a> Planner<'a> {
             return Ok(Some(first_try));
         }
 
+        // A seller reports its unsettled refunds with its own sale, so a second question would only repeat the search.
+        if self.node_of(sale.payee.home()) == self.node_of(sale.site()) && self.has_heard_all_without_refund() {
+            return Ok(None);
+        }
+
         // The payee's home may have an unsettled refund. If it is silent, the site finds out or refuses (C7). A limited
         // site is not believed about the refunds of any other site, so all nodes are asked then (T4).
         let elsewhere = if (self.believes)(site) { Scope::Site(sale.payee.home()) } else { Scope::AllNodes };
@@ -372,6 +377,17 @@ impl<'a> Planner<'a> {
             return Ok(None);
         }
         Ok(FirstTry::among(self.tries(elsewhere, Importance::Optional)?, sale, site))
+    }
+
+    /// Returns true if all nodes have answered the search that has found the sales, and none has reported a refund.
+    fn has_heard_all_without_refund(&self) -> bool {
+        let lacks_refund = |sale: &Sale| sale.refunded == Amount::ZERO && !sale.has_hidden_payers;
+        self.answers.searches.iter().any(|(search, FoundSales { sales, not_heard })| {
+            search.scope == Scope::AllNodes
+                && not_heard.is_empty()
+                && !sales.is_empty()
+                && sales.iter().all(lacks_refund)
+        })
     }
 
     /// Returns a leg that repeats the first try, so that its site recognizes the retry and pays nothing.
