@@ -98,9 +98,10 @@ impl Client {
     async fn with_reach(&self, mut receipt: Receipt, part: AccountId, change: StateChange<'_>) -> Receipt {
         let Outcome::Approved(approval) = receipt.outcome else { return receipt };
         match change.state {
+            // `replace_account` asks the sites while it waits for their money.
+            AccountState::Frozen if change.successor.is_some() => {}
             AccountState::Frozen => {
-                receipt.not_heard = self.unaware_sites(part.whole(), approval, change.delivery.wait).await;
-                receipt.can_still_pay = self.money_at(&receipt.not_heard, part.whole(), approval.origin).await;
+                self.add_unfrozen_sites(&mut receipt, part.whole(), approval, change.delivery.wait).await;
             }
             AccountState::Open => {
                 receipt.still_frozen = self.is_still_frozen(part.whole(), approval.origin).await;
@@ -110,6 +111,18 @@ impl Client {
             }
         }
         receipt
+    }
+
+    /// Adds to the receipt of a freeze the sites that may not know it, and the amount that they can still pay.
+    pub(super) async fn add_unfrozen_sites(
+        &self,
+        receipt: &mut Receipt,
+        account: AccountId,
+        approval: Approval,
+        wait: Wait,
+    ) {
+        receipt.not_heard = self.unaware_sites(account, approval, wait).await;
+        receipt.can_still_pay = self.money_at(&receipt.not_heard, account, approval.origin).await;
     }
 
     async fn send_state(&self, part: AccountId, change: StateChange<'_>) -> Result<Receipt, ClientError> {

@@ -5,6 +5,7 @@
 
 use std::time::Duration;
 
+use futures_util::future::{join, join_all};
 use tokio::time::Instant;
 
 use super::states::StateChange;
@@ -33,8 +34,13 @@ impl Client {
         let Outcome::Approved(approval) = receipt.outcome else { return Ok(receipt) };
         let site = approval.origin;
 
+        // Both steps wait for other sites, and neither needs the result of the other.
         let is_reopened = receipt.state == Some(AccountState::Open);
-        if !is_reopened && let Some(left) = self.balance_after_forwarding(old, approval).await {
+        let forwarding = async { if is_reopened { None } else { self.balance_after_forwarding(old, approval).await } };
+        let asking = self.add_unfrozen_sites(&mut receipt, old.whole(), approval, freeze.delivery.wait);
+        let (left, ()) = join(forwarding, asking).await;
+
+        if let Some(left) = left {
             for part in left.parts.iter().filter(|part| part.free() > part.owed) {
                 let at_site = receipt.out_of_reach.entry(part.site).or_default();
                 *at_site = sum([*at_site, part.free().checked_sub(part.owed).unwrap_or_default()]);
@@ -59,8 +65,6 @@ impl Client {
         site: Option<NodeId>,
         deadline: Duration,
     ) -> Result<Option<WholeBalance>, ClientError> {
-        use futures_util::future::join_all;
-
         let began = Instant::now();
         let patience = READ_WITHIN.min(deadline / 4);
         // The first connection brings the names of the sites. If there is none, the last read reports why.
