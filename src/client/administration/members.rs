@@ -182,7 +182,7 @@ impl Client {
         Ok(())
     }
 
-    /// Waits until `node` serves clients, and all nodes that this client can dial have this height.
+    /// Waits until `node` serves clients, and all admitted nodes that this client can dial have this height.
     async fn wait_until_serving(&self, node: NodeId, height: Height, until: Instant) -> Result<(), ClientError> {
         self.record_height(height);
 
@@ -195,6 +195,8 @@ impl Client {
                 {
                     Ok(())
                 }
+                // Another node that waits to be admitted gets no blocks until then.
+                Ok(ReplyBody::Status(Status { state: State::Baby, .. })) if other != node => Ok(()),
                 // The node restarts, or the others do not know its new address yet.
                 Err((ClientError::NoNode(_), _)) if other == node => Err(silent()),
                 // A shop server without a clock rejects all certificates until the voters have told it the time (D7).
