@@ -113,6 +113,35 @@ fn t2_a_site_that_lies_in_every_message_takes_no_more_than_its_limits() {
     crate::campaign("a_site_that_lies", seeds, |seed| simulate(a_thief_has_the_key(seed)), drop);
 }
 
+/// A simulated node has no `.sites` file, so after each restart it knows as little as with a new disk.
+async fn voters_restart_without_a_section(seed: u64) {
+    let (north, voters) = (node("north"), ["A", "B", "C"].map(node));
+    let mut bank = limited_chain(&[north], 0, seed).await;
+    bank.0.kill(north).await;
+    bank.0.record.borrow_mut().limited.clear();
+    for voter in voters {
+        bank.0.node(voter).unwrap().use_site_limits([].into());
+    }
+
+    for voter in voters {
+        sleep(Duration::from_millis(bank.0.entropy.below(10_000))).await;
+        bank.0.kill(voter).await;
+        bank.0.revive(voter).await;
+        bank.0.wait_until_ready(PATIENCE).await;
+
+        // Admitting a new store takes several round trips.
+        sleep(Duration::from_millis(20)).await;
+        let known = bank.0.node(voter).unwrap().allowances().await.unwrap();
+        assert!(known.contains_key(&north), "T8: {voter} trusts the shop");
+    }
+}
+
+#[test]
+fn t8_voters_name_a_limited_shop_without_a_section_on_each_new_link() {
+    let seeds = Seeds::choose(120).divided_by(20).at_least(2);
+    crate::campaign("without_a_section", seeds, |seed| simulate(voters_restart_without_a_section(seed)), drop);
+}
+
 #[test]
 fn t3_sales_above_the_limit_wait_and_are_settled_when_it_is_raised() {
     simulate(async {

@@ -88,6 +88,14 @@ impl AllowanceNotices {
         self.notified = linked;
     }
 
+    /// Names the limited members without a section to a peer that has just connected (T8). That cannot wait for a tick,
+    /// because a node with a new disk would by then have forwarded the money of the cards that they have replaced.
+    pub(super) fn greet(&self, home: &Home, peer: NodeId) {
+        if !home.allowance_notice(peer).without_section.is_empty() && home.peers_to_notify().contains(&peer) {
+            self.send_allowance(home, peer);
+        }
+    }
+
     /// Tells the Board if the limited sites or their backlogs have changed. A voter also tells its peers of each backlog
     /// that is new or has grown.
     pub(super) fn publish_limits(&mut self, home: &Home) {

@@ -55,6 +55,9 @@ impl LedgerActor {
         if !self.settlements.is_shop {
             self.set_reachable(&[(link.peer, link.up)], ctx);
         }
+        if link.up {
+            self.allowances.greet(&self.core, link.peer);
+        }
     }
 
     pub(super) fn on_distance(&mut self, distance: Distance, ctx: &mut Context<Self>) {

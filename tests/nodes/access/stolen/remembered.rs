@@ -76,7 +76,7 @@ async fn t8_a_voter_with_a_new_disk_learns_of_a_limited_shop_before_it_forwards_
     office.run("A", &a).await;
     office.until("paxbank transfer A C 1 --reference is-back --wait settled").await;
 
-    office.nodes.remove("B").unwrap().terminate().await;
+    office.nodes.remove("B").unwrap().kill().await;
     office.run("B", &b.replace("redb:B", "redb:new")).await;
     office.until("paxbank members replace B --yes --deadline 30s").await;
     office.until("paxbank transfer B C 1 --reference is-back --wait settled").await;
