@@ -289,7 +289,10 @@ impl Service {
         let queries = asked.iter().map(query).collect();
         let past = self.ask_past(index, queries, durable).await?;
         for (transfer, past) in asked.into_iter().zip(past) {
-            transfer.past = past;
+            // The index also reports the call key of a refund, and the mere text of a hold (K2). Neither shows a retry.
+            let is_key_question = !needs_index(&transfer.details);
+            let shows_retry = is_key_question || transfer.details.uses_reference(transfer.request.amount);
+            transfer.past = Past { used: past.used.filter(|_| shows_retry), ..past };
         }
         Ok(())
     }

@@ -435,6 +435,23 @@ async fn k4_tills_local_orders_and_batches_with_a_key_do_not_need_the_home() {
 }
 
 #[tokio::test]
+async fn k4_the_retry_of_settled_refunds_without_references_is_no_conflict() {
+    let bank = bank().await;
+    let http = Http::of(&bank, "B").await;
+    let sale = ends(&bank, 0, "transfer card@A B 10 --wait settled").await;
+
+    // The rows get their ids from this key, and no references.
+    let key = bank.client().new_id().to_string();
+    let refund = |amount: u64| json!({ "from": "B", "to": "card@A", "amount": amount, "refund_of": sale["id"] });
+    let refunds = json!({ "transfers": [refund(2), refund(3)] });
+    for _ in 0..2 {
+        let (_, answer) = post(&http, "/v1/batches?wait=settled", &key, &refunds).await;
+        assert_eq!([0, 1].map(|row| answer["outcomes"][row]["outcome"].as_str()), [Some("approved"); 2], "{answer}");
+    }
+    assert_eq!(card(&http, "total").await, 95);
+}
+
+#[tokio::test]
 async fn k4_a_batch_of_refunds_records_its_key_and_a_key_counts_for_each_payer() {
     let bank = bank().await;
     let http = Http::of(&bank, "B").await;
