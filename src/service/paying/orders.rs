@@ -223,7 +223,8 @@ impl ClientConnection {
             failed => return self.submit(slot, failed, ctx),
         };
 
-        if !matches!(order, Order::Transfers(..)) {
+        let is_plain = matches!(order, Order::Transfers(..));
+        if !is_plain {
             self.caller.reads().grant_order(&mut order);
             self.service.ports.given_up.record(&order);
         }
@@ -235,11 +236,17 @@ impl ClientConnection {
             let service = self.service.clone();
             let index = self.statements.clone();
             let reads = may_omit_payers(&order).then(|| self.caller.reads());
+            let ungranted = is_plain.then(|| self.caller.reads());
             let mut prepared = Box::pin(async move {
                 if let Some(questions) = key_questions {
                     service.check_key_is_new(&index, &questions).await?;
                 }
-                let prepared = service.prepare(&index, order).await;
+                let mut prepared = service.prepare(&index, order).await;
+
+                // Plain transfers have become legs if one of them repeats a payment of a replaced card (C12).
+                if let (Some(reads), Ok(Prepared::Ready(order))) = (ungranted, &mut prepared) {
+                    reads.grant_order(order);
+                }
                 match reads {
                     Some(reads) => Box::pin(service.add_known_payers(&index, prepared?, &reads)).await,
                     None => prepared,

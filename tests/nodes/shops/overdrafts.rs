@@ -1,8 +1,13 @@
 //! Tests of `--overdraft` with real nodes: what the commands report, and which debts are worth a warning (A15).
 
+use std::time::Duration;
+
+use paxos_banking::client::{Outcome, Transfer};
+use paxos_banking::ledger::Wait;
+use paxos_banking::types::Amount;
 use serde_json::json;
 
-use crate::common::bank::{Bank, NAMES, Stores};
+use crate::common::bank::{Bank, NAMES, Stores, account};
 use crate::common::commands::ends;
 
 const ACCOUNTS: [(&str, u64); 5] = [("card-1@A", 4), ("card-2@B", 0), ("gift@A", 4), ("sales@B", 0), ("float@B", 500)];
@@ -42,4 +47,23 @@ async fn a15_a_receipt_and_a_balance_show_the_overdraft_and_only_a_frozen_card_i
     ends(&bank, 0, "freeze card-2@B").await;
     let debts = ends(&bank, 0, "debts float@B").await;
     assert_eq!(json!([debts["owed"], debts["overdrawn"], debts["debts"][1]["uncovered"]]), json!([8, 5, 3]));
+}
+
+#[tokio::test]
+async fn a15_a_plain_transfer_overdraws_beside_a_retry_with_a_new_card() {
+    let bank = bank().await;
+    let load = ends(&bank, 0, "transfer float@B card-1@A 1 --wait settled").await;
+    ends(&bank, 0, "open card-3@A --wait settled").await;
+    ends(&bank, 0, "replace card-1@A card-3@A").await;
+    bank.settled().await;
+
+    let client = bank.client();
+    let load_id = load["id"].as_str().unwrap().parse().unwrap();
+    let transfers = [
+        Transfer(load_id, account("float@B"), account("card-3@A"), Amount::new(1)),
+        Transfer(client.new_id(), account("card-2@B"), account("sales@B"), Amount::new(3)),
+    ];
+    let outcomes = client.submit_transfers(&transfers, Wait::Settled, Duration::from_secs(30)).await;
+    assert!(outcomes.iter().all(|outcome| matches!(outcome, Ok(Outcome::Approved(_)))), "{outcomes:?}");
+    assert_eq!(ends(&bank, 0, "balance card-2@B --read fresh").await["owed"], 3);
 }
