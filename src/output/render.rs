@@ -433,7 +433,7 @@ pub(crate) fn request_text_of(order: &crate::client::CheckedLeg, action: &Action
     use crate::ledger::Price;
 
     let (from, to, amount) = action.triplet();
-    if order.is_simple() && !order.manner.pays_part {
+    if order.is_simple() && !order.manner.is_up_to {
         return action_text_of(action);
     }
     let list = |first: AccountId, has_others: bool| {
@@ -446,7 +446,7 @@ pub(crate) fn request_text_of(order: &crate::client::CheckedLeg, action: &Action
     let price = match (order.price, Unit::of(from).show(amount)) {
         (Price::All, _) => "all".to_owned(),
         (Price::FillTo, total) => format!("fill to {total}"),
-        (Price::Fixed, price) if order.manner.pays_part => format!("up to {price}"),
+        (Price::Fixed, price) if order.manner.is_up_to => format!("up to {price}"),
         (Price::Fixed, price) => price.to_string(),
     };
     let (kind, price) = match action {

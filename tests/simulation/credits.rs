@@ -185,7 +185,7 @@ impl Company {
             }
             (kind, _) => {
                 let payments = wallet.iter().map(|payer| pay(payer.at(site).unwrap(), company, amount)).collect();
-                ("list", of_list(payments, Manner { pays_part: kind < 6, ..Manner::default() }))
+                ("list", of_list(payments, Manner { is_up_to: kind < 6, ..Manner::default() }))
             }
         }
     }

@@ -242,7 +242,7 @@ fn s13_an_order_that_empties_a_card_at_a_shop_takes_one_move_and_one_collection(
         for (price, amount) in [(Price::Fixed, FUNDS + 1), (Price::All, u64::MAX)] {
             let card = sites.new_card("A").await;
             let mut leg = Leg { price, ..sites.leg("north", &[card], amount, &Details::default()) };
-            leg.manner.pays_part = price == Price::Fixed;
+            leg.manner.is_up_to = price == Price::Fixed;
 
             sites.assert_approved_within(sites.send(leg), ROUND_TRIP.mul_f64(3.4), &format!("{price:?}")).await;
             sleep(SETTLED_WITHIN).await;

@@ -132,7 +132,7 @@ impl Till {
     /// Sends a sale that its site decides alone. `is_hurried` gives it a deadline so near that a slow settlement looks like
     /// a line that is down.
     async fn sell(&mut self, mut payment: Described, is_hurried: bool) -> Option<Answer> {
-        let (from, manner) = (payment.request.from, Manner { pays_part: false, is_alone: true });
+        let (from, manner) = (payment.request.from, Manner { is_up_to: false, is_alone: true });
         let access = self.home_of(from)?;
         let within_ms = if is_hurried { 4 } else { 4 + self.random.below(800) };
         payment.until = Deadline(access.service.ports.steady.now().0 + within_ms);

@@ -147,7 +147,7 @@ impl CheckedLeg {
 
     /// Returns true if less than the amount of the request may be paid.
     pub(crate) fn may_pay_less(&self) -> bool {
-        self.manner.pays_part || !self.price.is_fixed()
+        self.manner.is_up_to || !self.price.is_fixed()
     }
 
     /// Returns the transfer for each account of the list, with the whole amount.
@@ -201,7 +201,7 @@ impl CheckedLeg {
             transfers,
             details,
             price: *price,
-            up_to: manner.pays_part,
+            up_to: manner.is_up_to,
             alone: manner.is_alone,
             record: self.kind == LegKind::Record,
             payee_balance: self.top_up.is_some(),

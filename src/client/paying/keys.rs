@@ -265,7 +265,7 @@ fn hash_of(legs: &[OneLeg]) -> u64 {
             Price::FillTo => 1,
             Price::All => 2,
         };
-        hasher.number(amount.units()).number(price).number(manner.pays_part.into()).number(kind.is_hold().into());
+        hasher.number(amount.units()).number(price).number(manner.is_up_to.into()).number(kind.is_hold().into());
         hasher.text(&canonical(details.reference.as_deref().unwrap_or_default()));
         for id in [details.refund_of, details.from_hold] {
             hasher.bytes(&id.unwrap_or(0.into()).to_bytes());

@@ -188,7 +188,7 @@ impl Order {
 
     /// Pays or holds as much of the price as the payers have. A refund with this option skips closed accounts.
     pub fn up_to(self) -> Self {
-        self.with(|leg| leg.manner.pays_part = true)
+        self.with(|leg| leg.manner.is_up_to = true)
     }
 
     /// Pays out of the payer's site balance at `site`. If the order has a reference and is not [`alone`](Order::alone),

@@ -339,7 +339,7 @@ impl Receipt {
         }
 
         if let Some(Refusal::CutOff { total, .. }) = self.refusal() {
-            self.would_suffice = Some(total >= if leg.manner.pays_part { Amount::new(1) } else { asked });
+            self.would_suffice = Some(total >= if leg.manner.is_up_to { Amount::new(1) } else { asked });
         }
         if !leg.is_refund() && !leg.details.is_hold(asked) {
             self.add_kept();

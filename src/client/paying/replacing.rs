@@ -100,7 +100,7 @@ fn release_leg(old: TransferId, hold: &CheckedLeg) -> CheckedLeg {
     // reference of the kind `Payment` is only a text, and identifies no retry (K2).
     let reference = if details.reference_kind.is_payment() { None } else { details.reference.clone() };
     let release_details = Details { reference, ..Details::default() }.naming(ReferenceKind::Release);
-    let manner = Manner { pays_part: false, ..hold.manner };
+    let manner = Manner { is_up_to: false, ..hold.manner };
     CheckedLeg {
         kind: LegKind::Transfer,
         id: release_id(id),

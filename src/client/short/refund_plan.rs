@@ -209,7 +209,7 @@ impl<'a> Planner<'a> {
 
         // A void leaves nothing of its sale, unless it may skip closed payers.
         let leaves_rest = first_try.is_some_and(|tried| tried.amount() < sale.amount) && sale.left() > Amount::ZERO;
-        let doubts_first_try = leaves_rest && self.is_void() && !self.leg.manner.pays_part;
+        let doubts_first_try = leaves_rest && self.is_void() && !self.leg.manner.is_up_to;
         Ok(OneLeg { planned: Some(Planned { void, doubts_first_try, other_payments }.into()), ..leg })
     }
 
@@ -403,7 +403,7 @@ impl<'a> Planner<'a> {
 
         if self.is_void() {
             let refunded = first_try.amount();
-            leg.amount = if self.leg.manner.pays_part {
+            leg.amount = if self.leg.manner.is_up_to {
                 // The first try may have refunded only some of the sale. Ask for that plus what is left, so that the
                 // receipt reports the same unpaid rest.
                 sum([refunded, sale.left()]).min(sale.amount.max(refunded))

@@ -256,7 +256,7 @@ fn key_record_order<'a>(hold: &PreparedLeg<'a>, key_record: Details) -> Prepared
     order.leg = Cow::Owned(OneLeg {
         kind: LegKind::Record,
         site: hold.leg.site,
-        manner: Manner { pays_part: false, ..hold.leg.manner },
+        manner: Manner { is_up_to: false, ..hold.leg.manner },
         details: key_record,
         ..OneLeg::new(hold.leg.from.first().into(), hold.leg.to.first().into(), Amount::ZERO)
     });

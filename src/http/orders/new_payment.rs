@@ -229,7 +229,7 @@ impl NewPayment {
             None => Price::Fixed,
         };
         let Self { at: site, to_at: payee_site, refund_of, from_hold, open: opens_payee, .. } = *self;
-        let manner = Manner { pays_part: self.up_to, is_alone: self.alone == Some(true) };
+        let manner = Manner { is_up_to: self.up_to, is_alone: self.alone == Some(true) };
         let declines_alone = self.alone == Some(false);
 
         let metadata = self.metadata.take().map_or_default(|new| new.0);
@@ -308,7 +308,7 @@ pub(super) fn unsendable_row(leg: &OneLeg, error: OrderError, client: &Client) -
         | OrderError::UnknownHold
         | OrderError::Site(_)
         | OrderError::Details(_) => OutcomeCode::Refused,
-        OrderError::Excluded(_) if leg.manner.pays_part => OutcomeCode::Refused,
+        OrderError::Excluded(_) if leg.manner.is_up_to => OutcomeCode::Refused,
         OrderError::MayBeLost => OutcomeCode::Unknown,
         _ => OutcomeCode::NotSent,
     };

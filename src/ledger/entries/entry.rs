@@ -173,12 +173,6 @@ impl Action {
         (*from, *to, self.amount())
     }
 
-    #[doc(hidden)]
-    #[deprecated = "use `triplet`"]
-    pub fn parts(&self) -> (AccountId, AccountId, Amount) {
-        self.triplet()
-    }
-
     /// Returns the amount of [`Action::triplet`].
     #[inline]
     pub(super) fn amount(&self) -> Amount {
@@ -220,12 +214,6 @@ impl Operation {
     #[doc(hidden)]
     pub fn triplet(&self) -> (AccountId, AccountId, Amount) {
         self.action.triplet()
-    }
-
-    #[doc(hidden)]
-    #[deprecated = "use `triplet`"]
-    pub fn parts(&self) -> (AccountId, AccountId, Amount) {
-        self.triplet()
     }
 
     /// Returns true if a home ended a hold after its end time. Such an entry has no id that a client could use.

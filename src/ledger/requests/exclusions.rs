@@ -55,7 +55,7 @@ const EXCLUSIONS: &[Exclusion] = &[
         subject: "a charge of a hold",
         excluded: "`up_to`, `fill_to` or `all`",
         reason: "it takes a fixed amount of the money that is held",
-        applies_to: |leg| leg.details.ends_hold() && (leg.manner.pays_part || !leg.price.is_fixed()),
+        applies_to: |leg| leg.details.ends_hold() && (leg.manner.is_up_to || !leg.price.is_fixed()),
     },
     Exclusion {
         subject: "a hold",

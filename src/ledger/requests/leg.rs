@@ -31,7 +31,7 @@ pub(crate) enum LeastPaid {
 impl LeastPaid {
     pub(crate) fn of(price: Price, manner: Manner, details: &Details) -> Self {
         match price {
-            Price::Fixed if !manner.pays_part => Self::All,
+            Price::Fixed if !manner.is_up_to => Self::All,
             Price::FillTo | Price::All if !details.begins_hold() => Self::Nothing,
             _ => Self::Something,
         }
@@ -42,14 +42,14 @@ impl LeastPaid {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Manner {
     /// The payers pay as much of the price as they have. A refund passes over closed accounts.
-    pub pays_part: bool,
+    pub is_up_to: bool,
     /// The site decides without the others if it does not reach them.
     pub is_alone: bool,
 }
 
 impl Manner {
     /// A payment up to a price, and no more than that.
-    pub const UP_TO: Self = Self { pays_part: true, is_alone: false };
+    pub const UP_TO: Self = Self { is_up_to: true, is_alone: false };
 
     /// Returns the same manner for a site that decides alone.
     pub(crate) fn alone(self) -> Self {
@@ -156,16 +156,6 @@ impl Leg {
         std::iter::once(&mut self.payment).chain(&mut self.others)
     }
 
-    #[deprecated = "use `shares`"]
-    pub(crate) fn parts(&self) -> impl DoubleEndedIterator<Item = &Described> + Clone {
-        self.shares()
-    }
-
-    #[deprecated = "use `shares_mut`"]
-    pub(crate) fn parts_mut(&mut self) -> impl Iterator<Item = &mut Described> {
-        self.shares_mut()
-    }
-
     /// Returns all requests that the index may have a past for.
     pub(crate) fn questions_mut(&mut self) -> impl Iterator<Item = &mut Described> {
         let unlisted = self.hold_end.unlisted_mut().iter_mut().map(|payer| &mut payer.share);
@@ -184,7 +174,7 @@ impl Leg {
 
     /// Returns true if less than the amount of the request may be paid.
     pub(crate) fn may_pay_less(&self) -> bool {
-        self.manner.pays_part || !self.price.is_fixed()
+        self.manner.is_up_to || !self.price.is_fixed()
     }
 
     /// Returns true if the leg is approved even if it pays 0 (L17).

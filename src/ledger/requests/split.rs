@@ -159,8 +159,3 @@ pub(crate) fn refund_entry_id(first: TransferId, index: usize) -> TransferId {
     let random = hash.as_bytes().first_chunk().map_or(0, |bytes| u128::from_be_bytes(*bytes));
     TransferId::from_parts(first.unix_ms() + 1, random)
 }
-
-#[deprecated = "use `refund_entry_id`"]
-pub(crate) fn refund_part_id(first: TransferId, index: usize) -> TransferId {
-    refund_entry_id(first, index)
-}

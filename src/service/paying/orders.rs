@@ -125,7 +125,7 @@ fn read_legs(legs: Vec<CallLeg>, wait: Wait, until: Deadline, tells_balance: boo
             _ => return Err(bad_call(format!("a payment has 1 to {PAYERS_MAX} payers"))),
         };
 
-        let manner = Manner { pays_part: up_to, is_alone: alone };
+        let manner = Manner { is_up_to: up_to, is_alone: alone };
         Ok(Leg {
             payment,
             others: shares.collect(),

@@ -126,7 +126,7 @@ impl HoldMoney {
         }
 
         let Self { id, at: site, instead_of, .. } = self;
-        let manner = Manner { pays_part: self.up_to, is_alone: self.alone };
+        let manner = Manner { is_up_to: self.up_to, is_alone: self.alone };
         let details = until_ms.map_or_default(|until_ms| Details::default().held_until(until_ms));
         let hold = OneLeg::new(self.from.0, self.to.0.into(), Amount::new(u64::MAX));
         let mut hold = OneLeg { id, site, manner, details, kind: LegKind::hold(instead_of), ..hold };

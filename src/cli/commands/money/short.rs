@@ -99,7 +99,7 @@ impl Refund {
         if let Some(payers) = self.from {
             leg.set_refunded_payers(payers.0);
         }
-        leg.manner.pays_part = self.up_to;
+        leg.manner.is_up_to = self.up_to;
         self.order.send(leg, self.amount).await
     }
 }
@@ -153,7 +153,7 @@ impl Adjust {
         let until_ms = self.until.as_ref().map(|until| self.zone.end(until));
         let details = until_ms.into_iter().fold(Details::default(), Details::held_until);
         let mut leg = OneLeg { details, kind: LegKind::ReplaceHold(self.hold), ..OneLeg::short(None, None) };
-        leg.manner.pays_part = self.up_to;
+        leg.manner.is_up_to = self.up_to;
         self.order.send(leg, self.amount).await
     }
 }

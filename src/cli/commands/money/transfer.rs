@@ -182,7 +182,7 @@ impl MakeTransfer {
             (None, Some(_)) => Price::FillTo,
             (None, None) => Price::All,
         };
-        let manner = Manner { pays_part: self.up_to && !self.all, is_alone: self.alone };
+        let manner = Manner { is_up_to: self.up_to && !self.all, is_alone: self.alone };
         let details = Details { refund_of, from_hold, metadata: self.metadata.for_payment()?, ..Details::default() };
         let leg = OneLeg::new(self.from.0, self.to.0, Amount::new(u64::MAX));
         let mut leg = OneLeg { id, site, payee_site, price, manner, details, opens_payee: self.open, ..leg };

@@ -308,7 +308,7 @@ fn key_records(legs: &[OneLeg], key: OrderKey, name: &str, uses: &[(AccountId, O
         records.extend(leg.from.iter().filter(|payer| !recorded.contains(&payer.whole())).map(|payer| OneLeg {
             kind: LegKind::Record,
             site: leg.site,
-            manner: Manner { pays_part: false, ..leg.manner },
+            manner: Manner { is_up_to: false, ..leg.manner },
             details: details.clone(),
             ..OneLeg::new(payer.into(), leg.to.first().into(), Amount::ZERO)
         }));

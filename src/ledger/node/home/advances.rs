@@ -175,7 +175,7 @@ impl Floats {
         mut choose_loan: impl FnMut(AccountId, Amount) -> Amount,
     ) -> Option<Funding> {
         let float = lender.float;
-        let payers = || bill.parts.iter().map(|share| share.request.from);
+        let payers = || bill.shares.iter().map(|share| share.request.from);
         let repaid = sum(payers().map(|payer| funds(payer).repaid.min(local.own_debts().between(payer, float))));
 
         let mut in_float = sum([local.spendable(float)?, repaid]);
@@ -200,7 +200,7 @@ impl Floats {
     /// Returns the only bill of an order, and the float that may lend to it. An order of several legs gets no advance.
     fn lender_for_order<'b, 'l>(&self, local: &LocalBank, bills: &'b [Bill<'l>]) -> Option<(&'b Bill<'l>, Lender)> {
         let [bill] = bills else { return None };
-        Some((bill, self.lender_for(local, bill.leg, bill.parts.iter().map(|share| share.request.from)).ok()?))
+        Some((bill, self.lender_for(local, bill.leg, bill.shares.iter().map(|share| share.request.from)).ok()?))
     }
 
     /// Returns the float that may advance money to these payers of a leg.

@@ -112,11 +112,6 @@ impl<'a> AdmittedOrder<'a> {
         (0..self.legs.len()).flat_map(|leg| self.shares_of(leg).map(move |share| (leg, share)))
     }
 
-    #[deprecated = "use `shares`"]
-    pub(super) fn parts(&self) -> impl Iterator<Item = (usize, &Described)> {
-        self.shares()
-    }
-
     /// Returns the order's request if the order is *simple*: it makes exactly one entry, whose amount is known.
     fn simple(&self) -> Option<&Described> {
         let [leg] = &*self.legs else { return None };

@@ -111,7 +111,7 @@ impl LineFlags {
 
     fn manner(&self) -> Manner {
         // To the ledger, every pay-out takes only what is reachable.
-        Manner { pays_part: self.up_to && !self.all, is_alone: self.alone }
+        Manner { is_up_to: self.up_to && !self.all, is_alone: self.alone }
     }
 
     /// Adds the amount and the reference of the flags to a line. Returns its further payers, or why it cannot be paid.

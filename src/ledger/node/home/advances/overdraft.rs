@@ -45,7 +45,7 @@ impl Floats {
         short: &Division,
         repaid: impl FnOnce(AccountId) -> Amount,
     ) -> Option<Funding> {
-        let payers = bills.first()?.parts.iter().map(|part| part.request.from);
+        let payers = bills.first()?.shares.iter().map(|share| share.request.from);
         let mut with_overdraft =
             payers.enumerate().filter_map(|(at, payer)| Some((at, payer, self.overdraft_of(local, payer)?)));
         let (position, payer, overdraft) = with_overdraft.next_back()?;

@@ -68,7 +68,7 @@ impl Site {
 
     fn sale(&mut self, from: &str, amount: u64) -> Leg {
         let payment = described(self.request(from, "shop@A", amount), Details::default());
-        let manner = Manner { pays_part: false, is_alone: true };
+        let manner = Manner { is_up_to: false, is_alone: true };
         let allowance = crate::ledger::Allowance { may_borrow: true, ..Default::default() };
         Leg { manner, allowance, ..payment.into() }
     }
@@ -210,7 +210,7 @@ fn a5_a_payment_up_to_a_price_shrinks_to_the_limit_and_to_what_the_card_has() {
     for (card, price, borrowed) in [(ANN, 45, 20), ("poor..B@A", 45, 8), (ANN, 7, 7)] {
         let mut site = Site::new();
         let mut sale = site.sale(card, price);
-        sale.manner.pays_part = true;
+        sale.manner.is_up_to = true;
         assert!(site.approves(&sale), "{card}");
         let has = |name| site.home.spendable(account(name)).unwrap().units();
         assert_eq!(
@@ -238,17 +238,17 @@ fn a5_each_payer_of_a_list_borrows_its_part_within_the_limit_and_the_float() {
 
 #[test]
 fn a5_a_list_borrows_only_what_all_its_payers_lack_here() {
-    let owed_and_left_after = |price, pays_part| {
+    let owed_and_left_after = |price, is_up_to| {
         let mut site = Site::new();
         let mut sale = site.sale(ANN, price);
-        sale.manner.pays_part = pays_part;
+        sale.manner.is_up_to = is_up_to;
         sale.others = vec![described(Request { from: account("A"), ..sale.payment.request }, Details::default())];
         assert!(site.approves(&sale));
         [site.home.local.owed_by(account(ANN)), site.home.spendable(account("A")).unwrap()].map(Amount::units)
     };
 
-    for pays_part in [false, true] {
-        assert_eq!([5, 100, 107].map(|price| owed_and_left_after(price, pays_part)), [[0, 95], [0, 0], [7, 0]]);
+    for is_up_to in [false, true] {
+        assert_eq!([5, 100, 107].map(|price| owed_and_left_after(price, is_up_to)), [[0, 95], [0, 0], [7, 0]]);
     }
     assert_eq!(owed_and_left_after(500, true), [20, 0]);
 }

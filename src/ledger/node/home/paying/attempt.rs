@@ -20,7 +20,7 @@ mod shortage;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::bill::{Bill, BillPart, Division, Need, ZeroTransfers, divide};
+use super::bill::{Bill, BillShare, Division, Need, ZeroTransfers, divide};
 use super::patience::Stage;
 use super::rules::{Judge, Judgement, Objection};
 use super::{AdmittedOrder, pay_out};
@@ -124,7 +124,7 @@ impl DividedOrder<'_> {
     }
 
     fn payers(&self) -> impl Iterator<Item = AccountId> {
-        self.bills.iter().flat_map(|bill| &bill.parts).map(|part| part.request.from)
+        self.bills.iter().flat_map(|bill| &bill.shares).map(|share| share.request.from)
     }
 }
 
@@ -290,7 +290,7 @@ impl Judge<'_> {
     fn needs_for_whole_prices(&self, bills: &[Bill<'_>]) -> Vec<Need> {
         let lists = bills.iter().filter(|bill| bill.leg.has_choice_of_payers());
         let mut needs = BTreeMap::new();
-        for Request { id, from, amount, .. } in lists.flat_map(|bill| &bill.parts).map(|part| part.request) {
+        for Request { id, from, amount, .. } in lists.flat_map(|bill| &bill.shares).map(|share| share.request) {
             let need = needs.entry(from).or_insert(Need { account: from, id, amount: Amount::ZERO });
             need.amount = sum([need.amount, amount]).min(self.reachable(bills, from, &BTreeSet::new()));
         }
@@ -299,7 +299,7 @@ impl Judge<'_> {
 
     /// Returns the first payer that does not exist at any site, or else the first payee that does not exist.
     fn find_missing(&self, bill: &Bill<'_>) -> Option<AccountId> {
-        let requests = || bill.parts.iter().map(|part| &part.request);
+        let requests = || bill.shares.iter().map(|share| &share.request);
         let payer = requests()
             .map(|one| one.from)
             .find(|payer| self.local.usable_place(self.local.bank.whole_of(*payer)).is_none());
@@ -321,11 +321,11 @@ impl Judge<'_> {
     ) -> OutOfReach {
         let amounts = |division: &Division| division.amounts.get(leg).cloned().unwrap_or_default();
         let pairs = amounts(division).into_iter().zip(amounts(&divided.anywhere));
-        let short = divided.bills[leg].parts.iter().zip(pairs).filter(|(_, (paid, wanted))| paid < wanted);
+        let short = divided.bills[leg].shares.iter().zip(pairs).filter(|(_, (paid, wanted))| paid < wanted);
 
-        let with_advance = |(part, (paid, _)): (&BillPart, (Amount, Amount))| {
-            let here = sum([self.local.spendable(part.request.from).unwrap_or_default(), part.held]);
-            (part.request.from, paid.saturating_sub(here))
+        let with_advance = |(share, (paid, _)): (&BillShare, (Amount, Amount))| {
+            let here = sum([self.local.spendable(share.request.from).unwrap_or_default(), share.held]);
+            (share.request.from, paid.saturating_sub(here))
         };
         self.out_of_reach(divided.bills[leg].leg, short.map(with_advance), silent, divided.last_not_heard)
     }
@@ -424,13 +424,13 @@ impl Judge<'_> {
         spendable: Amount,
         not_heard: BTreeSet<NodeId>,
     ) -> Refusal {
-        let payers: BTreeSet<_> = bills[leg].parts.iter().map(|part| part.request.from).collect();
+        let payers: BTreeSet<_> = bills[leg].shares.iter().map(|share| share.request.from).collect();
         let available = payers.iter().map(|payer| self.local.whole_spendable(*payer, &BTreeSet::new()));
 
         // The earlier legs of a group change that amount. For example, a raised hold gets the funds of the old one.
-        let earlier = bills[..leg].iter().flat_map(|bill| &bill.parts);
-        let own = earlier.filter(|part| payers.contains(&part.request.from));
-        let released = own.map(|part| part.held.saturating_sub(part.request.amount));
+        let earlier = bills[..leg].iter().flat_map(|bill| &bill.shares);
+        let own = earlier.filter(|share| payers.contains(&share.request.from));
+        let released = own.map(|share| share.held.saturating_sub(share.request.amount));
         let total = match anywhere.short {
             Some(short) if short == leg => anywhere.total(leg),
             _ => sum(available.chain(released)).max(anywhere.total(leg)),

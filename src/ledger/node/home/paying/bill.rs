@@ -26,7 +26,7 @@ use crate::ledger::{
 use crate::types::{AccountId, Amount, Hasher, TransferId, sum};
 
 /// A payer of a bill.
-pub(in crate::ledger::node::home) struct BillPart {
+pub(in crate::ledger::node::home) struct BillShare {
     /// The request, with the largest amount that the payer may pay.
     pub(in crate::ledger::node::home) request: Request,
     pub(in crate::ledger::node::home) details: Details,
@@ -39,7 +39,7 @@ pub(in crate::ledger::node::home) struct BillPart {
 /// The price of a leg, and the accounts that may pay it, in their order.
 pub(in crate::ledger::node::home) struct Bill<'a> {
     pub(in crate::ledger::node::home) leg: &'a Leg,
-    pub(in crate::ledger::node::home) parts: Vec<BillPart>,
+    pub(in crate::ledger::node::home) shares: Vec<BillShare>,
     price: BillPrice,
     /// The payers of a charge that have no money in its hold, but that the hold has named.
     named_by_hold: Vec<AccountId>,
@@ -167,7 +167,7 @@ impl Bill<'_> {
     pub(super) fn entries(&self, amounts: &[Amount], zeros: ZeroTransfers) -> Vec<PlannedEntry> {
         let is_nothing = amounts.iter().all(|amount| *amount == Amount::ZERO);
         let mut entries = Vec::with_capacity(self.leg.others.len() + 1);
-        for (index, (share, &amount)) in self.parts.iter().zip(amounts).enumerate() {
+        for (index, (share, &amount)) in self.shares.iter().zip(amounts).enumerate() {
             let request = Request { amount, ..share.request };
             if amount > Amount::ZERO || is_nothing && (index == 0 || share.details.ends_hold()) {
                 entries.push(PlannedEntry::new(request, share.details.clone()));
@@ -200,7 +200,7 @@ impl Bill<'_> {
         let reference = if has_reference { details.reference.clone() } else { None };
 
         // An empty account is replaced like the others (L18).
-        let own = self.parts.iter().find(|share| share.request.from == request.from);
+        let own = self.shares.iter().find(|share| share.request.from == request.from);
         let replaces = own.and_then(|share| share.details.replaces.clone());
         let note = details.until_ms.map(|_| position_note(position));
         let details = Details { reference, note, replaces, ..Details::default() }.naming(details.reference_kind);
@@ -220,7 +220,7 @@ pub(super) fn least_accepted(leg: &Leg, price: Amount) -> Amount {
     let least = match leg.price {
         Price::All => Amount::ZERO,
         // A partial payment accepts any positive amount, but a refund never shrinks for lack of funds.
-        _ if leg.manner.pays_part && !leg.payment.details.is_refund() => price.min(Amount::new(1)),
+        _ if leg.manner.is_up_to && !leg.payment.details.is_refund() => price.min(Amount::new(1)),
         _ => price,
     };
 
@@ -262,7 +262,7 @@ impl Judge<'_> {
             return Err(Objection::Refused(grounds));
         }
 
-        let mut parts = Vec::new();
+        let mut shares = Vec::new();
         let mut passed_over = None;
         for described in requests {
             let mut share = self.bill_share(leg, described);
@@ -273,7 +273,7 @@ impl Judge<'_> {
             match self.check_rules(trial, &share.request, Some(&share.details), accounts) {
                 Ok(()) => {
                     trial.add(&share.request, &share.details);
-                    parts.push(share);
+                    shares.push(share);
                 }
                 Err(Objection::Refused(grounds)) if leg.is_split_refund() => {
                     return Err(Objection::Refused(name_closed_payee(self.local, &share.request, grounds)));
@@ -286,14 +286,14 @@ impl Judge<'_> {
         }
 
         // If every payer was passed over, the refusal of the first one counts for the leg.
-        if parts.is_empty()
+        if shares.is_empty()
             && let Some(grounds) = passed_over
         {
             return Err(Objection::Refused(grounds));
         }
 
         let Described { request, details, .. } = &leg.payment;
-        let most = sum(parts.iter().map(|share| share.request.amount));
+        let most = sum(shares.iter().map(|share| share.request.amount));
         if details.ends_hold() && most < request.amount {
             return Err(Objection::Refused(self.local.grounds(request.from, Refusal::MoreThanHeld)));
         }
@@ -309,15 +309,15 @@ impl Judge<'_> {
             Price::Fixed | Price::All => BillPrice::Known(amount),
             Price::FillTo => BillPrice::FillTo { total: amount, payee_has: self.local.total_with_credits(request.to) },
         };
-        let named_by_hold = self.named_by_hold(leg, &parts);
-        self.add_releases(trial, leg, &mut parts)?;
-        Ok(Bill { leg, parts, price, named_by_hold })
+        let named_by_hold = self.named_by_hold(leg, &shares);
+        self.add_releases(trial, leg, &mut shares)?;
+        Ok(Bill { leg, shares, price, named_by_hold })
     }
 
     /// Adds a release for each payer that a leg leaves out of its hold, and that still has money in it (Q9).
     ///
     /// The release has its own id and no reference, because the request was not that payer's, who can still use both.
-    fn add_releases(&self, trial: &mut GroupTrial, leg: &Leg, parts: &mut Vec<BillPart>) -> Result<(), Objection> {
+    fn add_releases(&self, trial: &mut GroupTrial, leg: &Leg, shares: &mut Vec<BillShare>) -> Result<(), Objection> {
         let Some(hold) = leg.payment.details.from_hold else { return Ok(()) };
         for payer in leg.hold_end.unlisted_holders() {
             let Request { id, from, to, .. } = payer.share.request;
@@ -330,13 +330,13 @@ impl Judge<'_> {
                 Err(Objection::Refused(grounds)) if *grounds.refusal() == Refusal::NotHeld => continue,
                 Err(objection) => return Err(objection),
             }
-            parts.push(self.bill_share(leg, &Described { request, details, ..payer.share.clone() }));
+            shares.push(self.bill_share(leg, &Described { request, details, ..payer.share.clone() }));
         }
         Ok(())
     }
 
     /// Returns one payer's row of a bill. A charge is capped at the amount that this payer holds.
-    fn bill_share(&self, leg: &Leg, Described { request, details, .. }: &Described) -> BillPart {
+    fn bill_share(&self, leg: &Leg, Described { request, details, .. }: &Described) -> BillShare {
         let local = self.local;
         let mut details = details.clone();
         let may_empty = leg.allowance.may_empty.contains(&request.from) && !details.begins_hold();
@@ -346,7 +346,7 @@ impl Judge<'_> {
 
         let held = details.from_hold.and_then(|id| local.open_hold((request.from, id))).map(|held| held.amount);
         let amount = held.map_or(request.amount, |held| held.min(request.amount));
-        BillPart {
+        BillShare {
             request: Request { amount, ..*request },
             held: held.unwrap_or_default(),
             is_limited_by_debts: self.is_limited_by_debts(request, Some(&details)),
@@ -358,7 +358,7 @@ impl Judge<'_> {
     ///
     /// A payer counts as named if the leg or the home has the hold's list (Q9, Q4), or else if the home remembers that
     /// payer's entry (R10).
-    fn named_by_hold(&self, leg: &Leg, holders: &[BillPart]) -> Vec<AccountId> {
+    fn named_by_hold(&self, leg: &Leg, holders: &[BillShare]) -> Vec<AccountId> {
         let Described { request, details, .. } = &leg.payment;
         if request.amount == Amount::ZERO {
             return Vec::new();
@@ -403,10 +403,10 @@ pub(in crate::ledger::node::home) fn divide(
         let payee = card_of(bill.leg.payment.request.to);
         let price = bill.price(turnover.get(&payee).copied().unwrap_or_default());
         let mut left = price;
-        let mut amounts = Vec::with_capacity(bill.parts.len());
+        let mut amounts = Vec::with_capacity(bill.shares.len());
 
-        for share in &bill.parts {
-            let BillPart { request: Request { id, from, to, amount: most, .. }, details, held, .. } = share;
+        for share in &bill.shares {
+            let BillShare { request: Request { id, from, to, amount: most, .. }, details, held, .. } = share;
             let payer = division.money_of(*from, *id, &mut has);
             let available = sum([payer.now, *held]);
             let amount = debtors.limit(local, share, left.min(*most).min(available));

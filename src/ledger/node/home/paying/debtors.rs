@@ -8,7 +8,7 @@
 
 use std::collections::BTreeMap;
 
-use super::bill::BillPart;
+use super::bill::BillShare;
 use super::rules::Judge;
 use crate::ledger::node::home::LocalBank;
 use crate::ledger::{Details, Request};
@@ -41,7 +41,7 @@ struct Debtor {
 
 impl Debtors {
     /// Reduces the `amount` that a payer could pay to what its debts leave.
-    pub(super) fn limit(&mut self, local: &LocalBank, share: &BillPart, amount: Amount) -> Amount {
+    pub(super) fn limit(&mut self, local: &LocalBank, share: &BillShare, amount: Amount) -> Amount {
         if !share.is_limited_by_debts {
             return amount;
         }
@@ -52,7 +52,7 @@ impl Debtors {
     }
 
     /// Records that a payer pays or holds an amount.
-    pub(super) fn debit(&mut self, local: &LocalBank, share: &BillPart, amount: Amount) {
+    pub(super) fn debit(&mut self, local: &LocalBank, share: &BillShare, amount: Amount) {
         let Some(debtor) = self.find(local, share.request.from) else { return };
         debtor.free = sum([debtor.free, share.held]).saturating_sub(amount);
         debtor.released = sum([debtor.released, share.held]).saturating_sub(amount);

@@ -460,7 +460,7 @@ fn check_copy(leg: &Leg, pending: &Leg) -> Result<(), Answer> {
     }
 
     let actions = |leg: &Leg| leg.shares().map(|one| one.request.action(Some(&one.details))).collect::<Vec<_>>();
-    let accepts_any_result = leg.price == pending.price && (leg.manner.pays_part || !pending.manner.pays_part);
+    let accepts_any_result = leg.price == pending.price && (leg.manner.is_up_to || !pending.manner.is_up_to);
     if accepts_any_result && actions(leg) == actions(pending) {
         return Ok(());
     }

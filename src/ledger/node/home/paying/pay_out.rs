@@ -46,7 +46,7 @@ pub(super) fn cap_after_debts(
 /// after a debtor come first, because they would have paid if it had not borrowed.
 fn kept_for_debts(local: &LocalBank, bill: &Bill<'_>, not_heard: &BTreeSet<NodeId>) -> BTreeMap<AccountId, Amount> {
     let payers: Vec<_> = bill.leg.emptied().collect();
-    let can_pay = |payer: &&AccountId| bill.parts.iter().any(|share| share.request.from == **payer);
+    let can_pay = |payer: &&AccountId| bill.shares.iter().any(|share| share.request.from == **payer);
     let mut counted = BTreeSet::new();
     let mut kept = BTreeMap::new();
 

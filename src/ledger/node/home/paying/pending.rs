@@ -1,7 +1,7 @@
 //! Orders that wait for money, and clients that wait for an answer.
 //!
 //! An *order* is one leg, or a group of legs that succeed or fail together. A *leg* is one payment, hold, charge,
-//! release or refund, and has a *request* for each of its payers (`parts`). A *ticket* is the return address of an
+//! release or refund, and has a *request* for each of its payers (`shares`). A *ticket* is the return address of an
 //! answer.
 //!
 //! A client waits for one of three events:
@@ -118,9 +118,9 @@ impl PendingOrders {
         self.last_number += 1;
         let number = self.last_number;
 
-        for (leg, part) in order.shares() {
-            self.by_id.insert((part.request.from, part.request.id), (number, leg));
-            self.reserved.reserve(part);
+        for (leg, share) in order.shares() {
+            self.by_id.insert((share.request.from, share.request.id), (number, leg));
+            self.reserved.reserve(share);
         }
 
         let pending = PendingOrder {
@@ -239,9 +239,9 @@ impl PendingOrders {
         }
         let pending = self.orders.remove(&number)?;
 
-        for (_, part) in pending.order.shares() {
-            self.by_id.remove(&(part.request.from, part.request.id));
-            self.reserved.release(part);
+        for (_, share) in pending.order.shares() {
+            self.by_id.remove(&(share.request.from, share.request.id));
+            self.reserved.release(share);
         }
         for waiter in &pending.waiters {
             self.unanswered.remove_decided(waiter.ticket);
@@ -294,7 +294,7 @@ impl PendingOrders {
 
     /// Returns the requests of all pending orders in the order of their arrival.
     pub(in crate::ledger::node::home) fn requests(&self) -> impl Iterator<Item = Request> {
-        self.orders.values().flat_map(|pending| pending.order.shares()).map(|(_, part)| part.request)
+        self.orders.values().flat_map(|pending| pending.order.shares()).map(|(_, share)| share.request)
     }
 
     /// Returns the numbers of all pending orders in the order of their arrival.
@@ -307,7 +307,8 @@ impl PendingOrders {
         &self,
         matches: impl Fn(&Described) -> bool,
     ) -> Vec<ArrivalNumber> {
-        let matching = self.orders.iter().filter(|(_, pending)| pending.order.shares().any(|(_, part)| matches(part)));
+        let matching =
+            self.orders.iter().filter(|(_, pending)| pending.order.shares().any(|(_, share)| matches(share)));
         matching.map(|(number, _)| *number).collect()
     }
 

@@ -98,7 +98,7 @@ impl<'a> Refunds<'a> {
 
             // A partial refund skips a closed or expired account, and gives its share to nobody else.
             let payee = judged_payee(self.local, refund.request.to, true);
-            if leg.manner.pays_part && self.local.takes_no_money(payee, amount, self.local.wall_ms) {
+            if leg.manner.is_up_to && self.local.takes_no_money(payee, amount, self.local.wall_ms) {
                 closed = Some(refund.request);
                 continue;
             }

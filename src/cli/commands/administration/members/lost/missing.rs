@@ -159,7 +159,7 @@ fn matches_of_row(row: &LostApproval) -> Vec<Match> {
 }
 
 fn matches_of_entry(entry: &Entry, details: Option<&Details>) -> Vec<Match> {
-    let account = entry.operation.parts().0.whole();
+    let account = entry.operation.triplet().0.whole();
     let mut matches = vec![Match::Id(entry.operation.id, account)];
     matches.extend(match entry.operation.action {
         Action::Open { .. } => Some(Match::Opening(account)),

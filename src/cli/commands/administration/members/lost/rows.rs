@@ -9,7 +9,7 @@ use crate::input::approvals::{ApprovalKind, LostApproval};
 use crate::ledger::details::check_visible;
 use crate::ledger::home::is_of_home;
 use crate::ledger::kind::EntryKind;
-use crate::ledger::split::refund_part_id;
+use crate::ledger::split::refund_entry_id;
 use crate::ledger::{AccountState, Action, Details, DueMark, Entry, PaymentPart, Schedule, Supply};
 use crate::types::{AccountId, Amount, Height};
 
@@ -104,7 +104,7 @@ fn of_group(entries: &[&LostEntry], lost_at: Height) -> Vec<LostApproval> {
         let is_payment = matches!(row.kind, ApprovalKind::Pay | ApprovalKind::PayOut) && !details.ends_hold();
         let is_same_request = match details.refund_of {
             // The parts of a refund have ids that are derived from the first (L16).
-            Some(_) => (row.id, row.from()) == (refund_part_id(first.id, index), first.from()),
+            Some(_) => (row.id, row.from()) == (refund_entry_id(first.id, index), first.from()),
             // The parts of a payment share their id, payee and reference (L15).
             None => (row.id, row.to(), &details.reference) == (first.id, first.to(), &first_details.reference),
         };
@@ -163,7 +163,7 @@ fn of_entry(LostEntry { entry, details, time_ms }: &LostEntry, lost_at: Height) 
         // With a reference, the row is paid once, also after its home has forgotten the id.
         details.reference.get_or_insert_with(|| format!("lost {}:{}", entry.origin, entry.seq).into());
     }
-    let (from, to, amount) = entry.operation.parts();
+    let (from, to, amount) = entry.operation.triplet();
     let to = details.successor.take().map_or(to, |successor| *successor);
     let parts = vec![PaymentPart::new(from, to, refill.map_or(amount, |refill| refill.total))];
     LostApproval { kind, id: entry.operation.id, time_ms: *time_ms, parts, details, group: None, lost_at }

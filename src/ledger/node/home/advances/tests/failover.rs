@@ -142,7 +142,7 @@ fn a11_only_a_full_approval_from_unreachable_funds_skips_the_collection() {
     assert!(!is_answered(Site::new().without("B"), 20, |_| ()), "without the setting");
     assert!(!is_answered(Site::lending_to_holds().without("C"), 20, |_| ()), "her funds are within reach");
     assert!(!is_answered(lender(), 21, |_| ()), "a refusal");
-    assert!(!is_answered(lender(), 21, |sale| sale.manner.pays_part = true), "a partial payment");
+    assert!(!is_answered(lender(), 21, |sale| sale.manner.is_up_to = true), "a partial payment");
     assert!(!is_answered(lender(), 20, |sale| sale.manner.is_alone = false), "not from a till");
 }
 

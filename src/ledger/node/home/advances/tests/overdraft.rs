@@ -101,7 +101,7 @@ fn a15_only_a_single_sale_of_a_whole_price_overdraws() {
     let changes: [fn(&mut Leg); 5] = [
         |sale| sale.allowance.may_borrow = false,
         |sale| sale.manner.is_alone = false,
-        |sale| sale.manner.pays_part = true,
+        |sale| sale.manner.is_up_to = true,
         |sale| sale.price = Price::FillTo,
         |sale| sale.payment.details.until_ms = Some(u64::MAX),
     ];

@@ -51,7 +51,7 @@ fn a14_a_partial_payment_waits_for_funds_that_only_free_the_limit() {
     const POOR: &str = "poor..B@A";
     let mut site = Site::beside_dead_funds().owed_by(POOR);
     let mut sale = site.sale(POOR, 500);
-    sale.manner.pays_part = true;
+    sale.manner.is_up_to = true;
 
     assert_eq!(answer(&site.submit(&[sale])), None);
     site.settle(&[]);

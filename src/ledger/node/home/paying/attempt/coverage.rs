@@ -38,7 +38,7 @@ impl Judge<'_> {
             return if takes_all { Coverage::Partial } else { Coverage::Full };
         }
 
-        let takes_less = order.legs.iter().any(|leg| leg.manner.pays_part || is_pay_out(leg));
+        let takes_less = order.legs.iter().any(|leg| leg.manner.is_up_to || is_pay_out(leg));
         let can_borrow_now = self.lend_now(&divided.bills).is_some_and(|funding| funding.division.short.is_none());
         let can_borrow = order.is_alone() && (can_borrow_now || self.can_borrow_rest_after_fetching(&divided));
         let can_overdraw = self.is_enough(&divided.bills, &divided.anywhere, &BTreeSet::new());

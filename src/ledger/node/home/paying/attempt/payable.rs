@@ -130,7 +130,7 @@ impl Judge<'_> {
     ) -> Amount {
         let fits = |units| {
             let mut legs = legs.to_vec();
-            legs[position].shares_mut().for_each(|part| part.request.amount = Amount::new(units));
+            legs[position].shares_mut().for_each(|share| share.request.amount = Amount::new(units));
             self.would_fit_daily_limits(&legs, silent)
         };
         if !self.limited.is_limited() || fits(funded.units()) {

@@ -186,15 +186,15 @@ impl Leg {
 
     /// Adds a reference, which an index at this height does not know.
     fn for_order(self, reached: u64) -> Self {
-        self.with(|part| (part.details.reference, part.past.reached) = (Some("R-1".into()), Height(reached)))
+        self.with(|share| (share.details.reference, share.past.reached) = (Some("R-1".into()), Height(reached)))
     }
 
     fn held(self) -> Self {
-        self.with(|part| part.details.until_ms = Some(u64::MAX))
+        self.with(|share| share.details.until_ms = Some(u64::MAX))
     }
 
     fn out_of(self, hold: u128) -> Self {
-        self.with(|part| part.details.from_hold = Some(hold.into()))
+        self.with(|share| share.details.from_hold = Some(hold.into()))
     }
 }
 
@@ -230,7 +230,7 @@ fn l14_a_part_is_paid_after_a_collection_with_the_money_that_it_brought() {
 #[test]
 fn l14_the_patience_takes_half_of_the_time_to_the_deadline_at_most() {
     let mut till = Till::new();
-    assert_eq!(till.pay(&up_to(1, "card@A", 50).with(|part| part.until = Deadline(800))), WAITS);
+    assert_eq!(till.pay(&up_to(1, "card@A", 50).with(|share| share.until = Deadline(800))), WAITS);
     assert_eq!(till.home.next_deadline(), Some(Deadline(400)));
     assert_eq!(told(&till.wait(400)), (approved(1, None), Some(30)));
     assert_eq!(till.home.next_deadline(), None);
@@ -239,7 +239,7 @@ fn l14_the_patience_takes_half_of_the_time_to_the_deadline_at_most() {
 #[test]
 fn l14_the_answer_has_the_amount_also_after_a_wait_for_the_block() {
     let mut till = Till::new();
-    assert_eq!(till.pay_impatiently(&up_to(1, "card@A", 50).with(|part| part.request.wait = Wait::Settled)), WAITS);
+    assert_eq!(till.pay_impatiently(&up_to(1, "card@A", 50).with(|share| share.request.wait = Wait::Settled)), WAITS);
     assert_eq!(till.settle(&[]), [(approved(1, Some(1)), Some(30))]);
 }
 
@@ -258,7 +258,10 @@ fn l14_a_repeated_id_gets_the_first_amount_although_the_card_has_more_by_then() 
         assert_eq!(till.home.last_seq(), Seq(1), "{step}");
     }
     assert_eq!(till.pay(&up_to(1, "card@A", 29)), (Answer::Conflict, None), "more than this price was paid");
-    assert_eq!(till.pay(&up_to(1, "card@A", 50).with(|part| part.request.to = account("B"))), (Answer::Conflict, None));
+    assert_eq!(
+        till.pay(&up_to(1, "card@A", 50).with(|share| share.request.to = account("B"))),
+        (Answer::Conflict, None)
+    );
     let in_full = till.home.submit([(ticket(0), up_to(1, "card@A", 50).payment.request)]);
     assert_eq!(told(&in_full), (Answer::Conflict, None), "nobody is told that 50 are paid");
 }
@@ -285,7 +288,7 @@ fn l14_a_repeated_reference_gets_the_first_amount_from_the_memory_or_the_index()
     let (from, to, amount) = (account("card@A"), account("shop@A"), Amount::new(30));
     let paid = Operation { id: 1.into(), action: Action::Transfer { from, to, amount } };
     let used = Used { height: Some(Height(2)), ..Used::new(Seq(1), &paid, &Details::default()) };
-    let repeated = |id, price| up_to(id, "card@A", price).for_order(2).with(|part| part.past.used = Some(used));
+    let repeated = |id, price| up_to(id, "card@A", price).for_order(2).with(|share| share.past.used = Some(used));
     assert_eq!(till.pay(&repeated(3, 50)), (approved(1, Some(2)), Some(30)));
     assert_eq!(till.pay(&repeated(4, 29)), (Answer::Conflict, None));
     assert_eq!(till.has("card@A"), 100);
@@ -309,8 +312,8 @@ fn l14_held_money_does_not_count_and_the_other_rules_hold() {
     let mut till = Till::with_terms();
     assert!(is_approved(&till.pay(&fixed(1, "card@A", 20).held())));
     assert_eq!(till.pay_impatiently(&up_to(2, "card@A", 50)), (approved(2, None), Some(10)));
-    assert!(is_refused(&till.pay(&up_to(3, "alice@A", 50).with(|part| part.until = Deadline(0)))));
-    assert_eq!(till.pay(&up_to(4, "alice@A", 50).with(|part| part.request.to = account("nobody@B"))), WAITS);
+    assert!(is_refused(&till.pay(&up_to(3, "alice@A", 50).with(|share| share.until = Deadline(0)))));
+    assert_eq!(till.pay(&up_to(4, "alice@A", 50).with(|share| share.request.to = account("nobody@B"))), WAITS);
     assert_eq!(codes(&till.collect(&[])), ["unknown_account"]);
     drop(till.home.cancel(ticket(0), account("alice@A"), 5.into()));
     assert_eq!(codes(&till.send(&[up_to(5, "alice@A", 50)], false)), ["cancelled"]);
@@ -348,7 +351,7 @@ fn l14_no_money_is_kept_for_a_payment_that_is_paid_in_full_or_refused_or_cancell
     assert_eq!(paid.gives(), 45);
 
     let mut refused = waiting();
-    assert!(is_refused(&refused.pay(&up_to(1, "alice@A", 45).with(|part| part.until = Deadline(0)))));
+    assert!(is_refused(&refused.pay(&up_to(1, "alice@A", 45).with(|share| share.until = Deadline(0)))));
     assert_eq!(refused.gives(), 40);
 
     let mut cancelled = waiting();
@@ -488,7 +491,7 @@ fn l7_a_cancelled_payer_or_the_deadline_refuses_a_waiting_group_in_one_write() {
     for is_cancelled in [false, true] {
         let mut till = Till::with_terms();
         let group = [fixed(1, "card@A", 10), fixed(2, "card@A,alice@A", 100)]
-            .map(|leg| leg.with(|part| part.until = Deadline(9)));
+            .map(|leg| leg.with(|share| share.until = Deadline(9)));
         assert_eq!(all_told(&till.send(&group, true)), []);
         let effects =
             if is_cancelled { till.home.cancel(ticket(9), account("alice@A"), 2.into()) } else { till.wait(9) };
@@ -542,8 +545,8 @@ fn l2_a_hold_over_a_list_is_charged_in_its_order_and_ends_whole() {
 #[test]
 fn l3_a_release_of_a_list_passes_over_the_payers_without_a_hold() {
     let mut till = Till::at_level(crate::ledger::LEVEL_WITH_ADVANCES);
-    assert!(is_approved(&till.pay(&fixed(1, "shop@A,card@A", 5).with(|part| part.request.to = account("B")).held())));
-    let release = fixed(2, "shop@A,card@A", 0).with(|part| part.request.to = account("B")).out_of(1);
+    assert!(is_approved(&till.pay(&fixed(1, "shop@A,card@A", 5).with(|share| share.request.to = account("B")).held())));
+    let release = fixed(2, "shop@A,card@A", 0).with(|share| share.request.to = account("B")).out_of(1);
     assert_eq!([(); 2].map(|()| till.pay(&release)), [(approved(3, None), None), (approved(3, None), None)]);
     assert_eq!(till.has("card@A"), 30);
 }
@@ -599,7 +602,7 @@ fn a_group_keeps_its_need_when_another_order_has_the_id_of_its_credit() {
     let alice = account("alice@A");
     let needs = |till: &Till| till.home.pending.needs_of(alice).map(|(_, need)| need.units()).collect::<Vec<_>>();
 
-    let credit = fixed(1, "card@A", 10).with(|part| part.request.to = alice);
+    let credit = fixed(1, "card@A", 10).with(|share| share.request.to = alice);
     assert_eq!(told(&till.send(&[credit, fixed(2, "alice@A", 70)], true)), WAITS);
     assert_eq!(told(&till.home.submit([(ticket(2), fixed(1, "alice@A", 45).payment.request)])), WAITS);
     assert_eq!(needs(&till), [60, 45]);
@@ -631,7 +634,7 @@ fn r15_a_charge_is_compared_by_its_hold_even_if_the_index_has_not_recorded_that(
     assert!(is_approved(&till.pay(&sale(3).out_of(1))));
     let answers = |till: &mut Till, used: Option<Used>| {
         let retries = [sale(4).out_of(1), sale(5).out_of(2), sale(6).out_of(9), sale(7)];
-        retries.map(|leg| till.pay(&leg.with(|part| (part.past.used, part.past.reached) = (used, Height(2)))))
+        retries.map(|leg| till.pay(&leg.with(|share| (share.past.used, share.past.reached) = (used, Height(2)))))
     };
     assert_eq!(answers(&mut till, None).each_ref().map(is_approved), [true, false, false, false]);
 
@@ -689,7 +692,7 @@ fn the_metadata_of_a_charge_is_not_on_the_entry_that_only_frees_a_hold() {
 
     let metadata = crate::ledger::Metadata::new([("team", "7")]).unwrap();
     let charge = fixed(2, "card@A,alice@A", 9).out_of(1).for_order(1);
-    assert!(is_approved(&till.pay(&charge.with(|part| part.details.metadata = metadata.clone()))));
+    assert!(is_approved(&till.pay(&charge.with(|share| share.details.metadata = metadata.clone()))));
     assert_eq!(till.log()[2..], ["card 9", "alice 0"]);
 
     let extras = till.home.extras_from(Seq(0), usize::MAX);
@@ -721,7 +724,7 @@ fn s10_a_home_reports_the_reference_and_the_call_key_of_an_order_while_it_waits_
     };
 
     let mut till = Till::at_level(crate::ledger::LEVEL_NEWEST);
-    let sale = fixed(1, "card@A", 31).for_order(1).with(|part| part.details.order_key = call_key(1).order_key);
+    let sale = fixed(1, "card@A", 31).for_order(1).with(|share| share.details.order_key = call_key(1).order_key);
     assert_eq!(till.pay(&sale), WAITS);
     assert_eq!(waiting(&till, "card@A"), [true, true, false, false]);
     assert_eq!(waiting(&till, "alice@A"), [false; 4]);

@@ -27,8 +27,8 @@ impl PendingOrders {
     fn assert_ids(&self) {
         let mut by_id = BTreeMap::new();
         for (&number, pending) in &self.orders {
-            for (leg, part) in pending.order.shares() {
-                let key = (part.request.from, part.request.id);
+            for (leg, share) in pending.order.shares() {
+                let key = (share.request.from, share.request.id);
                 if let Some((other, _)) = by_id.insert(key, (number, leg)) {
                     assert_eq!(other, number, "invariant R10: two pending orders have {key:?}");
                 }

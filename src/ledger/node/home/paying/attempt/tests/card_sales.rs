@@ -15,7 +15,7 @@ fn till_with_unsold_card() -> Till {
 }
 
 fn top_up(id: u128, amount: u64) -> Leg {
-    fixed(id, "alice@A", amount).with(|part| part.request.to = account(GIFT_CARD))
+    fixed(id, "alice@A", amount).with(|share| share.request.to = account(GIFT_CARD))
 }
 
 fn sale(id: u128, kind: SaleKind, price: u64) -> Leg {

@@ -54,7 +54,7 @@ fn a_new_id_for_a_paid_reference_is_not_reported_as_known() {
 #[test]
 fn q6_a_receipt_counts_an_unsettled_payment_once_wherever_the_payee_is() {
     for (payee, balance_after) in [("shop@A", 5), ("bob@B", 14)] {
-        let payment = fixed(1, "card@A", 5).with(|part| part.request.to = account(payee));
+        let payment = fixed(1, "card@A", 5).with(|share| share.request.to = account(payee));
 
         let effects = Till::new().send(&[Leg { tells_accounts: true, ..payment }], false);
 
@@ -88,7 +88,7 @@ fn a_refusal_says_whether_the_funds_at_unreachable_sites_would_be_enough() {
 fn r22_the_refusal_of_a_late_list_has_the_funds_of_all_its_payers() {
     let mut till = Till::with_terms();
     till.wait(5_000);
-    let late = fixed(1, "card@A,alice@A", 60).with(|part| part.until = Deadline(1_000));
+    let late = fixed(1, "card@A,alice@A", 60).with(|share| share.until = Deadline(1_000));
 
     for _ in 0..2 {
         let (Answer::Refused(grounds), _) = till.pay(&late) else { panic!("not refused") };

@@ -15,18 +15,18 @@ fn refund(of: u128, amount: u64) -> Leg {
         by_this: false,
         pack_mark: None,
     };
-    fixed(ID, "card@A", amount).with(|part| (part.details.refund_of, part.past.paid) = (Some(of.into()), Some(paid)))
+    fixed(ID, "card@A", amount).with(|share| (share.details.refund_of, share.past.paid) = (Some(of.into()), Some(paid)))
 }
 
 /// Returns legs of every kind under one id, so that for each field some pairs differ only in that field.
 fn legs() -> Vec<Leg> {
     let mut legs = vec![
-        fixed(ID, "card@A", 5).with(|part| part.request.to = account("bob@B")),
-        fixed(ID, "card@A", 5).with(|part| part.details.note = Some("rent".into())),
-        fixed(ID, "card@A", 5).with(|part| part.details.until_ms = Some(u64::MAX - 1)),
+        fixed(ID, "card@A", 5).with(|share| share.request.to = account("bob@B")),
+        fixed(ID, "card@A", 5).with(|share| share.details.note = Some("rent".into())),
+        fixed(ID, "card@A", 5).with(|share| share.details.until_ms = Some(u64::MAX - 1)),
         alone(ID, "card@A", 5),
-        fixed(ID, "card@A", 5).with(|part| part.request.to = account("alice@A")),
-        fixed(ID, "card@A", 5).with(|part| part.request.to = account("alice..A@B")),
+        fixed(ID, "card@A", 5).with(|share| share.request.to = account("alice@A")),
+        fixed(ID, "card@A", 5).with(|share| share.request.to = account("alice..A@B")),
         Leg { price: Price::All, ..fixed(ID, "card@A", u64::MAX) },
         Leg { price: Price::FillTo, ..fixed(ID, "card@A", 5) },
         refund(3, 5),
@@ -77,7 +77,7 @@ fn approve(leg: &Leg) -> (Till, Vec<Found>) {
 
 fn terms(leg: &Leg) -> RequestTerms<'_> {
     RequestTerms::Leg(LegTerms {
-        accounts: leg.parts().map(|part| (part.request.from, part.request.to)).collect(),
+        accounts: leg.shares().map(|share| (share.request.from, share.request.to)).collect(),
         amount: leg.payment.request.amount,
         least: leg.least_paid(),
         details: &leg.payment.details,
