@@ -133,6 +133,9 @@ function aboutBlockedDebtors(debtors) {
 /** @param {Debts[]} floats */
 const sitesOf = (floats) => list([...new Set(floats.map(({ float }) => nameAndHome(float)[1]))]);
 
+/** @param {Debts[]} floats */
+const hasOverdrafts = (floats) => floats.some((debts) => debts.overdrawn_text);
+
 /** @type {(floats: Debts[], concerns: Concern[]) => (Item | false)[]} */
 function aboutFloats(floats, concerns) {
     const address = (/** @type {Debts[]} */ [{ float }]) => `#/advances?${new URLSearchParams({ float })}`;
@@ -144,8 +147,8 @@ function aboutFloats(floats, concerns) {
         const some = lenders.filter(({ float }) => unitName(float) === unit);
         const owed = sum(some.reduce((total, debts) => total + open(debts), 0n), some[0].float);
         const debtors = some.reduce((total, debts) => total + debts.debtors, 0);
-        const customers = some.some((debts) => debts.overdrawn_text) ? 'Besides overdrafts,' : count(debtors, 'customer');
-        return item('waits', `${owed} in open advances`, `${customers} at ${sitesOf(some)}`, address(some));
+        const detail = hasOverdrafts(some) ? `At ${sitesOf(some)}, besides overdrafts` : `${count(debtors, 'customer')} at ${sitesOf(some)}`;
+        return item('waits', `${owed} in open advances`, detail, address(some));
     });
 
     const isReported = (/** @type {Debts} */ { float }) => concerns.some(({ text }) => text.startsWith(`${float} `));
@@ -161,7 +164,8 @@ function allClear(nodes, { site, rights }, debts) {
     const all = Object.keys(nodes).length;
     const online = Object.values(nodes).filter(({ state }) => state !== 'unreachable').length;
     const connections = `${online} of ${count(all, 'site')} online${online < all ? `, ${all - online} closed` : ''}`;
-    const advances = debts.length > 0 ? `No open advances at ${sitesOf(debts)}. ` : '';
+    const exception = hasOverdrafts(debts) ? ', besides overdrafts' : '';
+    const advances = debts.length > 0 ? `No open advances at ${sitesOf(debts)}${exception}. ` : '';
 
     // Voters do not report to each other, and a shop's cash is known only to a user who may read all accounts.
     const knowsAll = all === 1 || (votersOf(nodes).join() === site && readsAll(rights));

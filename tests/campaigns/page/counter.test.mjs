@@ -1,12 +1,13 @@
 // A shop's whole day at the counter, in a browser and against real nodes.
 
 import assert from 'node:assert/strict';
+import { writeFileSync } from 'node:fs';
 import { after, test } from 'node:test';
 
-import { close, demo, get, newId, open, paxbank, post, says, shoot } from './bank.mjs';
-import { invitedShops, signIn } from './chain.mjs';
+import { close, demo, directory, get, newId, open, paxbank, post, says, shoot } from './bank.mjs';
+import { invitedShops, readyNode, signIn } from './chain.mjs';
 import {
-    audit, chooseMore, fill, look, PHONE, press, storedOrders, TABLET, timezoneId, until, visit,
+    attention, audit, chooseMore, fill, look, PHONE, press, storedOrders, TABLET, timezoneId, until, visit,
 } from './clerk.mjs';
 import { runShift } from './counter/browser.mjs';
 import { cardsFrom, Cashier, euros } from './counter/cashier.mjs';
@@ -706,4 +707,33 @@ test('refunds and second cards', async (test) => {
         await press(atA, 'Keep it');
         await shows(atA, /^Hand out 41\.00.*Balance 0\.00\sEURPrint receipt/);
     });
+});
+
+test('the counter shows an overdraft until a top-up repays it, and Today does not warn of it', async (test) => {
+    const genesis = `${directory(test)}/genesis.toml`;
+    const accounts = ['"sales@A" = 0.00', '"cash@A" = 100.00', '"float@A" = 500.00', '"card-1001@A" = 4.00'];
+    writeFileSync(genesis, ['nodes = ["A"]', 'unit = "EUR:2"', '[accounts]', ...accounts].join('\n'));
+    const { at } = await readyNode(test, '--id', 'A', '--store', `redb:${directory(test)}/A`, '--genesis', genesis,
+        '--advance', 'float@A=20.00', '--overdraft', 'card-*@*=10.00');
+    const page = await open(test, `${at}/#/counter`, { timezoneId });
+
+    await submit(page, 'Take a payment', { Card: 'card-1001', Amount: '9' });
+    await shows(page, /^Paid 9\.00.*Balance 0\.00\sEURThe card owes 5\.00\sEUR, which a top-up repays\./);
+    await look(page, 'overdraft-sale');
+    assertHas(await printed(page, 'Print receipt'), 'Paid 9.00', 'Balance 0.00', 'Owed 5.00');
+
+    await submit(page, 'Check a balance', { Card: 'card-1001' });
+    await shows(page, /^0\.00\sEUR available.*The card owes 5\.00\sEUR for an earlier sale\. A top-up repays that first\./);
+    await look(page, 'overdraft-balance');
+    assertHas(await printed(page, 'Print the balance'), 'Balance 0.00', 'Owed 5.00');
+
+    await visit(page, 'Today');
+    await says(attention(page), /Nothing right now.*No open advances at A, besides overdrafts\./);
+    await look(page, 'overdraft-today');
+
+    await visit(page, 'Counter');
+    await submit(page, 'Top up', { Card: 'card-1001', Amount: '20' });
+    await shows(page, /^Loaded 20\.00.*Balance 15\.00\sEURThe card has repaid 5\.00\sEUR for an earlier sale\.(?! It still)/);
+    await look(page, 'overdraft-top-up');
+    assert.doesNotMatch((await printed(page, 'Print receipt')).join(), /Owed/);
 });

@@ -189,6 +189,7 @@ function soldResult(order, approval, setup) {
         refunded > 0n && `Another ${sum(refunded, String(body.to))} was paid, and has been refunded.`,
         approval.kept_may_be_outdated && 'It may have been refunded at an unreachable site.',
         ...passedOver(order, approval, setup),
+        ...debtsAfter(approval, cards, setup),
     ].filter(Boolean).join(' ');
     const common = { ...summaryOf(approval, cards, setup, warning || undefined), text };
 
@@ -216,6 +217,21 @@ function passedOver({ body }, approval, { prefixes }) {
         if (!row || row.available_text === '0' || !approval.out_of_reach_text) return [];
         return hasPaid ? `${name} has paid only a part, because its other funds cannot be reached.`
             : `${name} was skipped, because its funds cannot be reached.`;
+    });
+}
+
+/**
+ * Returns a sentence for each card that is in debt after a sale. A bare figure would look like an amount to collect.
+ * @type {(approval: Outcome, cards: string[], setup: Counter.Setup) => string[]}
+ */
+function debtsAfter(approval, cards, { prefixes }) {
+    // A blocked card has a more urgent warning, and nothing available even if its funds cover the debt.
+    if (conditionOf(approval, cards, prefixes)) return [];
+
+    return cards.flatMap((card) => {
+        const debt = debtOn(approval, card);
+        const name = cards.length > 1 ? maskedCard(card, prefixes) : 'The card';
+        return debt ? `${name} owes ${debt}, which a top-up repays.` : [];
     });
 }
 
@@ -331,7 +347,7 @@ export function balanceResult(card, balance, setup) {
         title: `${isApproximate(balance) ? 'About ' : ''}${sum(available, card)} available`,
         advice: (validityText(balance) + firstPacks).trim(),
         cards: cardLines([card], setup),
-        warning: isBlocked(balance) ? `This card ${blockOf(balance)}` : debtText(card, 0n, BigInt(balance.owed_text ?? 0)),
+        warning: isBlocked(balance) ? `This card ${blockOf(balance)}` : standingDebtText(card, balance),
         text: ['This is the balance of ', { account: card }, `.${inTotal}${later}`],
         answers: [balance],
     };
@@ -347,6 +363,15 @@ export function debtText(card, repaid, owed) {
     const rest = owed > 0n ? ` It still owes ${sum(owed, card)}.` : '';
     if (repaid > 0n) return `The card has repaid ${sum(repaid, card)} for an earlier sale.${rest}`;
     return owed > 0n ? `The card owes ${sum(owed, card)} for an earlier sale. The balance already allows for that.` : undefined;
+}
+
+/**
+ * Returns the sentences about the debt in a balance, which needs a top-up if the card's funds do not cover it.
+ * @type {(card: string, balance: Balance) => string | undefined}
+ */
+function standingDebtText(card, { owed_text: owed = '0', total_text: total }) {
+    if (BigInt(owed) <= BigInt(total)) return debtText(card, 0n, BigInt(owed));
+    return `The card owes ${sum(owed, card)} for an earlier sale. A top-up repays that first.`;
 }
 
 /**
