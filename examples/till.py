@@ -5,6 +5,9 @@
     till.py C-1 sell card-7 5000           till.py C-2 load card-7 1000
     till.py C-3 pay card-7,card-9@A 450    till.py C-4 refund C-3 100 card-7    till.py C-5 void C-3 card-7
 
+`pay` takes as much of the price as the cards have, and never uses an overdraft. If your cards have one, use `pay-in-full`,
+and only if that is declined, `pay` with the same order number.
+
 An order without a result stays in till.db, and never delays the next sale. Each run sends its own order first, and then
 tries the older ones briefly. `till.py` alone tries them all. `till.py C-3 give-up` ends an order without paying, or
 prints its receipt if it was paid, and `till.py C-3 forget` only deletes it.
@@ -56,8 +59,9 @@ def order(number: str, *words: str) -> Request:
         case "load", card, amount:
             return prepare.load_card(card, int(amount), reference=number)
         case "pay", cards, amount:
-            # A partial payment never uses an overdraft. If your cards have one, leave `up_to` out.
             return prepare.pay(cards.split(","), "sales", int(amount), reference=number, up_to=True)
+        case "pay-in-full", cards, amount:
+            return prepare.pay(cards.split(","), "sales", int(amount), reference=number)
         case "refund", sale, amount, *payers:
             return prepare.refund(sale, int(amount), payer=payers or None, reference=number, up_to=True)
         case "refund" | "void", sale, *payers:
