@@ -66,7 +66,7 @@ pub(in crate::cli) struct Invite {
     /// Invite a full node that listens for peers, so that it can vote. It uses the ports 7001, 8001 and 8080.
     #[arg(long, conflicts_with_all = ["all", "new_token"])]
     voter: bool,
-    /// Change all shops that were invited. Invited voters get only new addresses and certificates.
+    /// Change all shops that were invited. Invited voters get only new addresses, certificates and overdrafts.
     #[arg(long, conflicts_with_all = ["shop", "peer_listen", "client_listen", "http_listen"])]
     all: bool,
     /// A voter, and its address for peers as the shop reaches it [default: the address that the voter reports].

@@ -42,6 +42,15 @@ async fn a_voter_stays_a_voter_and_each_change_of_the_access_file_names_it() {
     assert!(!invitation.contains("dial-out") && !invitation.contains("advance ="), "{invitation}");
     assert!(!office.text("keys/access.toml").contains("site.B"));
 
+    for (flag, setting) in [("'card-*@*=3.00'", Some(r#"["card-*@*=3.00"]"#)), ("none", None)] {
+        let script = format!("paxbank invite keys --all --advance-also holds --overdraft {flag}");
+        let output = office.ok(&as_admin(&script)).await;
+        assert!(output.contains("Take B.toml to the voter B"), "{output}");
+        let invitation = office.text("B.toml");
+        assert_eq!(invitation.lines().find_map(|line| line.strip_prefix("overdraft = ")), setting);
+        assert!(!invitation.contains("advance-also"), "{invitation}");
+    }
+
     for (flags, why) in [
         ("B --daily 5.00", "only a shop can have limits"),
         ("A", "its own settings"),

@@ -99,10 +99,11 @@ impl Planner<'_> {
         };
         let listens_elsewhere = invitation.exists() && invitation.differs_from(&listeners.settings);
 
-        // `--all` changes how the shops lend, but not the voters.
+        // `--all` changes how the shops lend, but not the voters. Only the overdrafts must be the same at all nodes.
         let takes_lending = !(flags.all && is_voter);
         let limits: &[String] = if takes_lending { &flags.advance } else { &[] };
-        let carried = if takes_lending { flags.carried.settings()? } else { Vec::new() };
+        let mut carried = flags.carried.settings()?;
+        carried.retain(|(key, _)| takes_lending || *key == "overdraft");
 
         // For each unit, `--advance` overrides the float of the access file, which overrides that of the invitation.
         let invited_floats = invitation.list("advance", float)?;
