@@ -141,6 +141,7 @@ async fn invite_writes_lending_settings_keeps_them_and_says_that_the_shop_needs_
     }
 
     office.fails(&as_admin("paxbank invite keys north --overdraft 3.00"), "ACCOUNTS=LIMIT").await;
+    office.fails(&as_admin("paxbank invite keys north --overdraft 'card-*@*=3'"), "could mean 3.00 or 0.03").await;
     for (flag, setting) in [("'card-*@*=3.00'", Some(r#"["card-*@*=3.00"]"#)), ("none", None)] {
         let output = office.ok(&as_admin(&format!("paxbank invite keys north --overdraft {flag}"))).await;
         assert!(output.contains("Take north.toml to the shop"), "{output}");

@@ -6,6 +6,7 @@ use clap::Args;
 use serde_json::{Value, json};
 
 use crate::ledger::Overdraft;
+use crate::types::UnitTable;
 
 #[derive(Args)]
 pub(super) struct CarriedFlags {
@@ -20,7 +21,7 @@ pub(super) struct CarriedFlags {
 
 impl CarriedFlags {
     /// Returns the settings whose flags are given. Null removes a setting, and all other settings stay as they are.
-    pub(super) fn settings(&self) -> Result<Vec<(&'static str, Value)>, String> {
+    pub(super) fn settings(&self, units: &UnitTable) -> Result<Vec<(&'static str, Value)>, String> {
         let mut settings = Vec::new();
         match &self.advance_also[..] {
             [] => {}
@@ -36,11 +37,20 @@ impl CarriedFlags {
             [word] if word == "none" => settings.push(("overdraft", Value::Null)),
             texts => {
                 for text in texts {
-                    text.parse::<Overdraft>().map_err(|why| format!("--overdraft {text}: {why}"))?;
+                    check_overdraft(text, units).map_err(|why| format!("--overdraft {text}: {why}"))?;
                 }
                 settings.push(("overdraft", json!(texts)));
             }
         }
         Ok(settings)
     }
+}
+
+/// Fails if a node could not read an overdraft or its limit, and would therefore grant none.
+fn check_overdraft(text: &str, units: &UnitTable) -> Result<(), String> {
+    let overdraft: Overdraft = text.parse()?;
+    if let Some(account) = overdraft.example() {
+        overdraft.limit(units, account).map_err(|error| error.to_string())?;
+    }
+    Ok(())
 }

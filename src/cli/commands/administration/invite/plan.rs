@@ -102,7 +102,7 @@ impl Planner<'_> {
         // `--all` changes how the shops lend, but not the voters. Only the overdrafts must be the same at all nodes.
         let takes_lending = !(flags.all && is_voter);
         let limits: &[String] = if takes_lending { &flags.advance } else { &[] };
-        let mut carried = flags.carried.settings()?;
+        let mut carried = flags.carried.settings(&bank.units)?;
         carried.retain(|(key, _)| takes_lending || *key == "overdraft");
 
         // For each unit, `--advance` overrides the float of the access file, which overrides that of the invitation.
