@@ -181,8 +181,8 @@ async fn check_sites_of_lost_bank(
                            this bank lacks";
             let advice = "Start it with its store, and run paxbank members replace. If the voters have new addresses, \
                           give it a new file from paxbank invite --peer. For a former voter or a node on Redis, save \
-                          its approvals with paxbank members lost, and then start it with --bank and a new, empty \
-                          store.";
+                          its approvals with paxbank members lost, and then start it with an empty store, and with a \
+                          new file from paxbank invite, or with --bank.";
 
             // Such a shop has come back, and the voter has forgotten that.
             match lost_blocks::is_ahead_of_voter(site.node, report) {
