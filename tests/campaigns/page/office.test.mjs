@@ -342,9 +342,9 @@ test('three voters are told from 61 other sites, most of which are off', async (
     });
     for (const [name, voters] of [['Today', '.sites li'], ['Watch', '.node']]) {
         await visit(page, name);
-        await page.locator(voters).nth(2).waitFor();
         await page.getByText('20 online, 41 offline').waitFor();
-        assert.deepEqual([await page.locator(voters).count(), await page.locator('.chips li').count()], [3, 61]);
+        // The view can be drawn again at any time, so both lists are counted in one step.
+        await page.waitForFunction((lists) => String(lists.map((items) => document.querySelectorAll(items).length)) === '3,61', [voters, '.chips li']);
         assert.equal(await page.getByText(/is offline|cannot reach/).count(), 0, 'shops that are off are no trouble');
         await look(page, `sites-${name}`);
     }
