@@ -167,7 +167,7 @@ struct Acceptor {
     /// The queue of each serving thread. The first one gets the next connection.
     queues: Vec<mpsc::UnboundedSender<NewConnection>>,
     roster: Roster,
-    /// One permit for each connection that the process may have.
+    /// Permits for the connections that the process may have.
     slots: Arc<Semaphore>,
     slots_len: usize,
 }

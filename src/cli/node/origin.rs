@@ -113,9 +113,11 @@ impl NodeFlags {
                     }
                 }
             }
+
             if refusals.len() == peers.len() {
                 return Err(CommandFailure::usage(refusals.join("; ")));
             }
+
             keep_alive.get_or_insert_with(|| Supervisor::of_environment().waiting_for_voters());
             sleep(FETCH_DELAY).await;
         }

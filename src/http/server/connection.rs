@@ -1,4 +1,4 @@
-//! One connection of the HTTP server, with or without TLS.
+//! A connection of the HTTP server, with or without TLS.
 
 use std::io::{self, ErrorKind};
 use std::net::SocketAddr;

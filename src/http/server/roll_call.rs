@@ -45,7 +45,7 @@ impl RollCalls {
     }
 }
 
-/// One roll call. Each connection that is behind shares it, and it ends when the last one drops it.
+/// A roll call, which the connections that are behind share. The call ends when the last of them drops it.
 pub(super) struct RollCall {
     waiters: Vec<oneshot::Sender<()>>,
 }

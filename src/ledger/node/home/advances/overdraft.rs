@@ -33,7 +33,10 @@ impl Floats {
 
         let account = local.bank.whole_of(part);
         let setting = self.overdrafts.iter().find(|setting| setting.matches(account))?;
-        setting.limit(local.bank.units(), account).ok().filter(|_| !local.has_packs(account))
+        if local.has_packs(account) {
+            return None;
+        }
+        setting.limit(local.bank.units(), account).ok()
     }
 
     /// Lends what the `short` division of an order lacks to the last payer that has an overdraft. `repaid` returns how
