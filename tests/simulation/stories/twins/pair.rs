@@ -420,9 +420,21 @@ impl Pair {
         }
     }
 
+    fn has_overdue_refill(&self, twin: &Twin) -> bool {
+        let record = self.regions.shops.0.record.borrow();
+        let refill = record.chain.tip().refill_of(twin.partner);
+        refill.is_some_and(|refill| !refill.is_stopped && refill.next_ms <= now_ms())
+    }
+
     /// Checks that the twins have the same, once everything is settled.
     pub async fn compare(&mut self) {
         self.settle().await;
+
+        // A refill that waits for a card's money is retried by a timer, which may have fired between the twins' orders.
+        if self.twins.iter().any(|twin| self.has_overdue_refill(twin)) {
+            self.await_due_work().await;
+        }
+
         let kept = self.view(&self.twins[KEEPER]).await;
         let lost = self.view(&self.twins[LOSER]).await;
         self.last_pack_ms = self.last_pack_ms.max(kept.last_pack_ms());

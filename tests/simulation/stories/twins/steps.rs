@@ -553,7 +553,7 @@ impl Pair {
         }
     }
 
-    async fn await_due_work(&self) {
+    pub async fn await_due_work(&self) {
         sleep(Duration::from_secs(6)).await;
         self.settle().await;
     }
