@@ -131,6 +131,11 @@ impl CardLineage {
 
 /// Returns true if the log has a payment of `new`, or another replacement by it, before it replaces `old`.
 fn is_merged_in_log(local: &LocalBank, old: AccountId, new: AccountId) -> bool {
+    // Only the index can judge a settled replacement. Money that the log forwards later has the same mark.
+    if local.bank.marks().successors_of(old).any(|(_, named)| local.bank.whole_of(named) == new) {
+        return false;
+    }
+
     let mut is_used = false;
     for (operation, details) in local.entries_with(&LogKey::Account(new)) {
         let is_replacement = details.is_some_and(Details::replaces_payer);

@@ -1,4 +1,5 @@
-//! Tests of the expiry date that a successor gets from the card that it replaces (C9, C10).
+//! Tests of the expiry date that a successor gets from the card that it replaces (C9, C10), and of what the
+//! retries of that card's orders need (C12).
 
 use super::*;
 use crate::ledger::node::home::successors;
@@ -393,5 +394,22 @@ fn c10_undoing_the_replacement_ends_the_protection() {
         settle(sites, &NODES);
         work(sites, END + GRACE);
         assert_eq!(total(sites, "gift-rest@C"), 55);
+    });
+}
+
+#[test]
+fn c12_money_that_is_forwarded_after_a_sale_makes_no_merger_of_a_settled_replacement() {
+    run_with_blank_card(|sites| {
+        assert_eq!(send(at(sites, "A", NOON), replace(2, OLD, BLANK)), "approved");
+        settle(sites, &NODES);
+
+        assert_eq!(pay(at(sites, "A", NOON), 3, BLANK, 5, Details::default()), "approved");
+        let mut top_up = payment(4, "pool@A", 1, Details::default()).request;
+        top_up.to = account(OLD);
+        assert_eq!(outcomes(&at(sites, "A", NOON).submit([(ticket(0), top_up)])), ["approved"]);
+        assert_eq!(total(sites, BLANK), 30 - 5 + 1);
+
+        let predecessors = sites.running("A").predecessors(account(BLANK));
+        assert!(predecessors.len() == 1 && !predecessors[0].is_merged_in_log, "{predecessors:?}");
     });
 }
