@@ -13,9 +13,10 @@ use super::conclude::CompleteCollection;
 use super::pending::PendingOrder;
 use crate::ledger::node::effect::Effect;
 use crate::ledger::node::home::schedules::Timing;
+use crate::ledger::node::home::successors::last_successor;
 use crate::ledger::node::home::{ArrivalNumber, Home, HomeAction, Step};
 use crate::ledger::refusal::Refusal;
-use crate::ledger::{Answer, Deadline, Request, Split, Ticket};
+use crate::ledger::{Answer, Block, Deadline, Request, Split, Ticket};
 use crate::types::{FurtherUnit, NodeId, Seq};
 
 /// Delay in milliseconds from which a deadline that is noticed late shows that the node has stalled.
@@ -236,6 +237,26 @@ impl Home {
     pub(in crate::ledger::node::home) fn reject_pending_in_unit(&mut self, step: &mut Step, further: FurtherUnit) {
         let of_unit = self.pending.numbers_with(|share| further.covers(share.request.from));
         step.actions.reply_all(&self.pending.remove_all(of_unit), &Answer::Busy);
+    }
+
+    /// Answers "busy" to the pending requests out of the cards that other sites make successors in a block (C12).
+    ///
+    /// Such a request may repeat a payment of the replaced card, and only its retry is compared with those payments.
+    pub(in crate::ledger::node::home) fn reject_pending_of_successors(&mut self, step: &mut Step, block: &Block) {
+        let local = &self.local;
+        if self.pending.len() == 0 || !local.encumbrances.has_successors() {
+            return;
+        }
+
+        let mut cards = BTreeSet::new();
+        for (entry, _, details) in block.entries() {
+            if entry.origin != local.me && details.is_some_and(|details| details.successor.is_some()) {
+                cards.extend(last_successor(local, entry.operation.account()));
+            }
+        }
+
+        let of_cards = self.pending.numbers_with(|share| cards.contains(&share.request.from.whole()));
+        step.actions.reply_all(&self.pending.remove_all(of_cards), &Answer::Busy);
     }
 }
 

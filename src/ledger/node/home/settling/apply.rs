@@ -129,6 +129,7 @@ impl Home {
         let paid_elsewhere = self.references.learn_references(&self.local, self.pending.reserved(), block);
         self.answer_paid_elsewhere(&mut step, &paid_elsewhere);
         self.references.learn_refunds(&self.local, block);
+        self.reject_pending_of_successors(&mut step, block);
 
         // Forward the money of replaced cards now, so that pending payments of their successors can use it (C2).
         self.forwarding.note_replaced_debtors(&self.local, block);

@@ -413,3 +413,15 @@ fn c12_money_that_is_forwarded_after_a_sale_makes_no_merger_of_a_settled_replace
         assert!(predecessors.len() == 1 && !predecessors[0].is_merged_in_log, "{predecessors:?}");
     });
 }
+
+#[test]
+fn c12_an_order_that_waits_when_its_payer_turns_out_to_be_a_successor_must_be_retried() {
+    run_with_blank_card(|sites| {
+        assert_eq!(send(at(sites, "C", NOON), replace(2, "gift-1..A@C", BLANK)), "approved");
+        assert_eq!(pay(at(sites, "A", NOON), 3, BLANK, 5, Details::default()), "");
+
+        sites.settle(&["C"]);
+        assert_eq!(outcomes(&sites.catch_up("A")), ["Busy"]);
+        assert_eq!(pay(at(sites, "A", NOON), 3, BLANK, 5, Details::default()), "approved");
+    });
+}
