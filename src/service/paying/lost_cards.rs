@@ -6,15 +6,18 @@
 //!
 //! A *leg* is one payment, hold, charge, release or refund, and has a request for each of its payers (`shares`).
 
+use tokio::time::timeout;
+
 use crate::actors::index::Statements;
 use crate::actors::message::{ReadPredecessors, Recall};
 use crate::ledger::details::composed::run_reference;
-use crate::ledger::{Deadline, Described, Details, Found, Leg, Order, Predecessor, Request, Used, Verdict};
+use crate::ledger::{Block, Deadline, Described, Details, Found, Leg, Order, Predecessor, Request, Used, Verdict};
 use crate::service::callers::caller::Reads;
+use crate::service::patience::{SEARCH, timed_out};
 use crate::service::reading::questions::Answerer;
 use crate::service::{Service, stopped};
 use crate::store::index::Question;
-use crate::types::{AccountId, Amount, PAYERS_MAX, TransferId};
+use crate::types::{AccountId, Amount, Height, PAYERS_MAX, TransferId};
 use crate::wire::client::{AccountsPage, Failure, LIST_PAGE_MAX, ReplyBody};
 use crate::wire::lists::{ReplacedCard, RunRow};
 
@@ -144,19 +147,27 @@ impl Service {
         Ok(Some(first))
     }
 
-    /// Returns the settled entries that have the id of a payment without a reference, and its accounts or their
+    /// Returns the settled entries that have the id of a leg without a reference, and its accounts or their
     /// predecessors. No memory may have that id: the old card's site forgets it, and another site has never seen it.
     async fn settled_under_id(&self, index: &Statements, leg: &Leg) -> Result<Vec<Used>, Failure> {
         let Described { request: Request { id, from, to, amount, .. }, ref details, .. } = leg.payment;
-        if details.reference.is_some() || details.is_hold(amount) || index.is_err() {
+        if details.reference.is_some() || index.is_err() {
+            return Ok(Vec::new());
+        }
+        if details.is_hold(amount) && !self.has_id_of_forgotten_hold(leg).await? {
             return Ok(Vec::new());
         }
 
         let payers = self.with_predecessors(leg.payers().map(|part| part.request.from).collect()).await?;
         let payees = self.with_predecessors(vec![to]).await?;
-        let question = |reply_to| Question::Payment { id, payers, payees: payees.clone(), reply_to };
         let durable = self.account(from).await?.height;
-        let Some(height) = self.ask_for_order(index, question, Some(durable)).await? else { return Ok(Vec::new()) };
+        let height = if details.is_hold(amount) {
+            Box::pin(self.height_of_entry(id, &payers, durable)).await?
+        } else {
+            let question = |reply_to| Question::Payment { id, payers, payees: payees.clone(), reply_to };
+            self.ask_for_order(index, question, Some(durable)).await?
+        };
+        let Some(height) = height else { return Ok(Vec::new()) };
 
         let mut uses = Vec::new();
         for block in self.blocks(height, height).await? {
@@ -166,6 +177,42 @@ impl Service {
             }
         }
         Ok(uses)
+    }
+
+    /// Returns true if a leg has the id of a predecessor's open hold, whose approval the Ledger does not remember. The
+    /// index lacks the ids of holds, and a search of the chain would be too slow for each new hold.
+    async fn has_id_of_forgotten_hold(&self, leg: &Leg) -> Result<bool, Failure> {
+        let id = leg.payment.request.id;
+        for payer in leg.payers() {
+            for Predecessor { holds, .. } in self.predecessors(payer.request.from).await? {
+                for (part, hold) in holds {
+                    if hold == id && self.approval_of(id, part).await?.is_none() {
+                        return Ok(true);
+                    }
+                }
+            }
+        }
+        Ok(false)
+    }
+
+    /// Searches the chain up to `durable` for a block in which one of the `payers` has used an id.
+    async fn height_of_entry(
+        &self,
+        id: TransferId,
+        payers: &[AccountId],
+        durable: Height,
+    ) -> Result<Option<Height>, Failure> {
+        let mut height = None;
+        let is_found = |block: &Block| {
+            let mut operations = block.entries().map(|(entry, ..)| entry.operation);
+            if operations.any(|operation| operation.id == id && payers.contains(&operation.account().whole())) {
+                height = Some(block.height());
+            }
+            height.is_some()
+        };
+
+        timeout(SEARCH, self.search_until(id, durable, is_found)).await.map_err(|_| timed_out())??;
+        Ok(height)
     }
 
     /// Returns the accounts that these parts belong to, and their predecessors.

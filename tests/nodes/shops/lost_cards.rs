@@ -78,6 +78,18 @@ async fn c12_a_retry_without_a_reference_is_found_by_a_site_that_does_not_rememb
 }
 
 #[tokio::test]
+async fn c12_an_open_hold_without_a_reference_is_found_by_a_site_that_does_not_remember_its_id() {
+    let bank = bank().await;
+    let id = ends(&bank, 0, "hold old@A sales@A 7 --wait settled").await["id"].take();
+    let id = id.as_str().unwrap();
+    ends(&bank, 0, "replace old@A new@B").await;
+
+    let again = ends(&bank, 0, &format!("hold new@B sales@A 7 --id {id}")).await;
+    assert_eq!((&again["id_known"], &again["from"]), (&json!(true), &json!("old@A")), "{again}");
+    assert_eq!(figures(&bank, "new@B").await, json!([43, 7, 0, 50]));
+}
+
+#[tokio::test]
 async fn c12_a_key_is_valid_for_the_same_payments_with_a_new_card_and_for_no_others() {
     let bank = bank().await;
     let http = Http::of(&bank, "C").await;
