@@ -115,6 +115,11 @@ impl<'a> Servers<'a> {
         self.first.iter().chain(&self.invited)
     }
 
+    /// Returns the settings of the first node.
+    pub(super) fn first(&self) -> Option<&NodeFlags> {
+        self.first.as_ref()
+    }
+
     pub(super) fn is_first(&self, node: NodeId) -> bool {
         self.first.as_ref().is_some_and(|first| first.id == node)
     }

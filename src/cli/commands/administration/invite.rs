@@ -205,6 +205,13 @@ impl Invite {
         }];
         lines.extend(copy_commands.iter().map(|command| format!("  {command}")));
         lines.extend(written.iter().map(|node| node.human.clone()).filter(|text| !text.is_empty()));
+        if let Some(edit) = self.carried.edit_for_first_node(&servers) {
+            let file = first_node_file(&self.folder);
+            lines.push(format!(
+                "All nodes need the same overdrafts, but {} has others. {edit} there, and restart that node.",
+                file.display()
+            ));
+        }
 
         let of_role = |is_voter: bool| {
             let nodes = plans.iter().zip(&written).filter(|(plan, _)| plan.is_voter == is_voter);

@@ -149,3 +149,25 @@ async fn invite_writes_lending_settings_keeps_them_and_says_that_the_shop_needs_
     }
     assert_eq!(office.text("keys/access.toml"), access);
 }
+
+#[tokio::test]
+async fn invite_asks_for_the_same_overdrafts_at_head_office_and_passes_them_to_new_shops() {
+    let mut office = empty_office();
+    office.ok(INIT).await;
+    start_hq(&mut office).await;
+
+    let line = r#"overdraft = ["card-*@*=3.00"]"#;
+    let invite = as_admin("paxbank invite keys north --overdraft 'card-*@*=3.00'");
+    let output = office.ok(&invite).await;
+    assert!(output.contains(&format!("hq.toml has others. Set {line} there")), "{output}");
+
+    office.ok(&format!("echo '{line}' >> keys/hq.toml")).await;
+    let output = office.ok(&invite).await;
+    assert!(!output.contains("has others"), "{output}");
+
+    // Only a new invitation without the flag inherits the setting.
+    for (flags, has_overdraft) in [("", true), ("--overdraft none", false), ("", false)] {
+        office.ok(&as_admin(&format!("paxbank invite keys south {flags}"))).await;
+        assert_eq!(office.text("south.toml").contains(line), has_overdraft, "{flags}");
+    }
+}

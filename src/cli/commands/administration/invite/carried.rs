@@ -5,6 +5,7 @@
 use clap::Args;
 use serde_json::{Value, json};
 
+use crate::cli::servers::Servers;
 use crate::ledger::Overdraft;
 use crate::types::UnitTable;
 
@@ -44,6 +45,37 @@ impl CarriedFlags {
         }
         Ok(settings)
     }
+
+    /// Returns the overdrafts that a new invitation takes from the first node, unless the flag sets others.
+    pub(super) fn inherited_overdrafts(&self, servers: &Servers<'_>) -> Option<Value> {
+        let overdrafts = first_overdrafts(servers)?;
+        (self.overdraft.is_empty() && !overdrafts.is_empty()).then(|| json!(overdrafts))
+    }
+
+    /// Returns the edit that gives the first node the overdrafts of the flag, if its settings have others.
+    pub(super) fn edit_for_first_node(&self, servers: &Servers<'_>) -> Option<String> {
+        if self.overdraft.is_empty() {
+            return None;
+        }
+
+        // The flag is checked by now, so only the word none is no overdraft.
+        let parsed = self.overdraft.iter().filter_map(|text| text.parse::<Overdraft>().ok());
+        let wanted: Vec<String> = parsed.map(|overdraft| overdraft.to_string()).collect();
+        if first_overdrafts(servers)? == wanted {
+            return None;
+        }
+
+        Some(if wanted.is_empty() {
+            "Remove the line overdraft".to_owned()
+        } else {
+            format!("Set overdraft = {}", json!(wanted))
+        })
+    }
+}
+
+/// Returns the overdrafts of the first node as settings, or `None` if the folder lacks that node.
+fn first_overdrafts(servers: &Servers<'_>) -> Option<Vec<String>> {
+    Some(servers.first()?.overdrafts.iter().map(ToString::to_string).collect())
 }
 
 /// Fails if a node could not read an overdraft or its limit, and would therefore grant none.

@@ -128,6 +128,9 @@ impl Planner<'_> {
         lines.push(("access", json!(self.access_setting(is_voter, &invitation))));
         lines.push(("advance", json!((!floats.is_empty()).then_some(floats))));
         lines.extend(carried);
+        if !invitation.exists() {
+            lines.extend(flags.carried.inherited_overdrafts(self.servers).map(|overdrafts| ("overdraft", overdrafts)));
+        }
         let text = invitation.text_with(&lines)?;
 
         let exists = flags.all || invitation.exists() || bank.members.contains(&node);
