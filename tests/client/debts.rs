@@ -88,6 +88,9 @@ async fn a6_the_advice_for_many_debts_takes_one_read_of_their_block_and_no_searc
         let debt = debts.iter().find(|debt| debt["account"] == debtor).unwrap();
         let payer = if number % 2 == 1 { format!("plan-{number}@A") } else { "PAYER".to_owned() };
         assert!(debt["advice"].as_str().unwrap().contains(&format!("paxbank transfer {payer} {debtor} 15")), "{debt}");
+
+        // The page is not current, so a write-off could give away a debt that is repaid or within an overdraft.
+        assert_eq!(debt["advice"].as_str().unwrap().starts_with("Check again"), payer == "PAYER", "{debt}");
     }
 
     let calls: Vec<_> = nodes.iter().flat_map(|node| node.calls.lock().unwrap().clone()).collect();

@@ -47,6 +47,7 @@ async fn a15_a_receipt_and_a_balance_show_the_overdraft_and_only_a_frozen_card_i
     ends(&bank, 0, "freeze card-2@B").await;
     let debts = ends(&bank, 0, "debts float@B").await;
     assert_eq!(json!([debts["owed"], debts["overdrawn"], debts["debts"][1]["uncovered"]]), json!([8, 5, 3]));
+    assert!(debts["debts"][1]["advice"].as_str().unwrap().contains("one that replaces it"), "{debts}");
 }
 
 #[tokio::test]

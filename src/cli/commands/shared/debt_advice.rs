@@ -31,10 +31,17 @@ pub(in crate::cli::commands) async fn for_page(
     orders: &BorrowingOrders,
     within: Duration,
 ) -> BTreeMap<AccountId, String> {
+    // Only the site of the float knows its latest repayments, and the overdrafts that it grants.
+    let alternative = if page.is_current {
+        "Unless the account is closed or has expired, a top-up of it, or of one that replaces it, would repay the debt."
+    } else {
+        "Check again when the float's site responds, because it may know of a repayment or an overdraft."
+    };
+
     let advise = async |(&part, &amount): (&AccountId, &Amount)| {
         let advice = match repayment(client, Some(orders), part, amount, within).await {
             Some(commands) => format!("To settle it: {commands}"),
-            None => write_off(None, part, amount),
+            None => format!("{alternative} {}", write_off(None, part, amount)),
         };
         (part, advice)
     };
