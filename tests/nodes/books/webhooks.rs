@@ -334,7 +334,7 @@ async fn a_card_that_runs_low_is_topped_up_once_although_its_webhook_is_repeated
     let arguments = "--position top-ups --balances --from 1";
     let total = async |account: &str| succeeds(&bank, &format!("balance {account} --read fresh")).await["total"].take();
 
-    // No top-up is due for a pay-out, a frozen card, or a card that stays at the threshold or was below it before.
+    // No top-up is due for a pay-out, a frozen card, or a card that stays at the threshold.
     for command in [
         "transfer card-2@A cash@A --all",
         "transfer card-3@A sales@B 15",
@@ -371,13 +371,12 @@ async fn a_card_that_runs_low_is_topped_up_once_although_its_webhook_is_repeated
         later.push(shop.request().await.1);
     }
     assert_eq!(later.iter().map(|body| &body["data"]["from_balance"]).collect::<Vec<_>>(), [10, 0, 15]);
-    assert!(top_up_if_low(&bank, &later[0]).await);
 
-    // The second top-up fails until the treasury has money again.
-    assert!(!top_up_if_low(&bank, &later[2]).await);
+    // The card is low again, so even a sale that began below the threshold tops it up, once the treasury has money.
+    assert!(!top_up_if_low(&bank, &later[0]).await);
     succeeds(&bank, "transfer cash@A treasury@A 100").await;
-    for _ in 0..2 {
-        assert!(top_up_if_low(&bank, &later[2]).await);
+    for body in [&later[0], &later[0], &later[2]] {
+        assert!(top_up_if_low(&bank, body).await);
     }
     assert_eq!([total("card-1@A").await, total("treasury@A").await], [65, 50]);
 }
