@@ -46,10 +46,18 @@ impl TableOpener {
                 return new;
             }
             match self.present(card.account, ReadLevel::Settled).await {
-                Ok(present) => {
+                Ok(mut present) => {
                     let mut effects = self.effects_on(schedule, &present);
-                    let is_expired = if effects.updated.end { schedule.has_expired } else { present.is_expired };
-                    effects.freeze_command = freeze_command(&card, &present, is_expired);
+
+                    // A dead card is judged as the update would leave it.
+                    if effects.updated.end {
+                        present.is_expired = schedule.has_expired;
+                    }
+                    if effects.updated.refill {
+                        present.refill.clone_from(&schedule.refill);
+                    }
+                    effects.freeze_command = freeze_command(&card, &present);
+
                     self.foresee_load(&card, effects).await
                 }
                 Err(error) if error.is_unknown_account() => new,

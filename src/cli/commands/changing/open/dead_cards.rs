@@ -1,4 +1,4 @@
-//! Finds the cards that are dead in the file, but can still pay, because they got money earlier.
+//! Finds the cards that are dead in the file, but can still pay, because they got money or a refill earlier.
 //!
 //! The import freezes nothing itself, because one wrong file would then block the cards of all customers.
 
@@ -24,7 +24,7 @@ impl TableOpener {
         }
 
         match self.present(card.account, ReadLevel::Local).await {
-            Ok(present) => effects.freeze_command = freeze_command(card, &present, present.is_expired),
+            Ok(present) => effects.freeze_command = freeze_command(card, &present),
             // A node denies the read with this code. Only `--update` needs that permission.
             Err(error) if error.has_code(FailureCode::BadCall) => effects.may_still_pay = true,
             Err(error) => return Err(error.into()),
@@ -33,9 +33,9 @@ impl TableOpener {
     }
 }
 
-/// Returns the command that freezes a dead card, if its account can pay. A preview passes the `is_expired` that its
-/// update would cause.
-pub(super) fn freeze_command(card: &Card<'_>, present: &WholeBalance, is_expired: bool) -> Option<String> {
-    let can_pay = present.state == AccountState::Open && present.total > Amount::ZERO && !is_expired;
+/// Returns the command that freezes a dead card, if its account can pay now or after its next refill.
+pub(super) fn freeze_command(card: &Card<'_>, present: &WholeBalance) -> Option<String> {
+    let is_funded = present.total > Amount::ZERO || present.refill.is_some();
+    let can_pay = present.state == AccountState::Open && is_funded && !present.is_expired;
     (card.is_dead && can_pay).then(|| paxbank("freeze").arg(card.account).to_string())
 }

@@ -172,9 +172,28 @@ async fn an_inactive_row_neither_starts_nor_stops_a_refill() {
     {
         let plans = format!("account,refill to,refill every,status\nplan-1,9.00,month,{state}");
         let answer = desk.read(&format!("{LOAD}{flags}"), &plans).await;
-        // The status is 1 once the first refill has given the suspended account money.
+        // The status is 1 once the suspended account has a refill.
         assert_eq!(answer.json["failed"], 0, "{answer:?}");
         assert_eq!(desk.run("balance plan-1@A").await.json["refill"].is_object(), has_refill, "{state}{flags}");
+    }
+}
+
+#[tokio::test]
+async fn a_dead_row_whose_empty_account_has_a_refill_fails_the_import_until_that_is_stopped() {
+    let (bank, desk) = bank().await;
+    let plans = |cells: &str| format!("account,balance,refill to,refill every,status\nplan-1,0,{cells}");
+    desk.assert_accepts_text(LOAD, &plans("9.00,month,active")).await;
+    bank.settled().await;
+
+    for (flags, cells, status, command) in [
+        (" --dry-run", "9.00,month,suspended", 0, Some("paxbank freeze plan-1@A")),
+        ("", "9.00,month,suspended", 1, Some("paxbank freeze plan-1@A")),
+        (" --update --dry-run", ",,suspended", 0, None),
+        (" --update --yes", ",,suspended", 0, None),
+    ] {
+        let answer = desk.read(&format!("{LOAD}{flags}"), plans(cells)).await;
+        let printed = answer.rows().iter().find_map(|row| row["freeze_command"].as_str());
+        assert_eq!((answer.status, printed), (status, command), "{flags}: {answer:?}");
     }
 }
 
