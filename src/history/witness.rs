@@ -48,10 +48,12 @@ impl<'a> Witness<'a> {
     /// Prepares the check of a finished history.
     pub fn new(history: &'a History, mut evidence: Evidence<'a>, exempt: &'a Exempt) -> Self {
         let chain = evidence.chain;
+
         // The log of a node that is behind also contains settled entries.
         for (home, log) in &mut evidence.logs {
             log.retain(|entry| entry.seq > chain.tip().watermark(*home));
         }
+
         let unsettled = evidence.logs.values().flatten().map(|entry| (None, *entry));
         let all = chain.entries().map(|(height, entry)| (Some(height), entry)).chain(unsettled);
         let mut executed = BTreeMap::<RequestIdentity, Vec<Executed>>::new();
@@ -67,8 +69,10 @@ impl<'a> Witness<'a> {
                 entries.push(EntryTimes { entry, height, requested: story.first_asked(), confirmed });
             }
         }
+
         entries.sort_by_key(|moment| (moment.entry.origin, moment.entry.seq));
         let moments = TimeIndex::new(&entries);
+
         // An opening credits its own account with 0.
         let opened = history.stories.iter().filter_map(|((account, _), story)| match &story.outcome {
             Some((FinalDecision::Approved(..), (to, Amount::ZERO), _)) if to == account => {
@@ -77,6 +81,7 @@ impl<'a> Witness<'a> {
             _ => None,
         });
         let opened = opened.collect();
+
         Self { history, evidence, exempt, executed, entries, moments, opened, open: Cell::new(0) }
     }
 

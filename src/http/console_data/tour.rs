@@ -185,16 +185,20 @@ impl Stage {
                 None
             }
         };
-        let mut nodes: BTreeMap<_, _> = self.genesis.nodes().iter().map(|node| (*node, None)).collect();
+
+        // Find the longest chain first, so that all running nodes are shown at its height.
         let before = self.height;
         for node in self.cluster.nodes() {
             self.height = self.height.max(self.cluster.node(node)?.bank().await?.height);
         }
+
+        let mut nodes: BTreeMap<_, _> = self.genesis.nodes().iter().map(|node| (*node, None)).collect();
         for node in self.cluster.nodes() {
             self.cluster.applied(node, self.height).await?;
             nodes
                 .insert(node, Some(TourNode::new(node, &self.cluster.node(node)?.bank().await?, self.genesis.units())));
         }
+
         let blocks = match event {
             TourEvent::Begin => vec![BlockJson::from(&self.genesis)],
             _ => self.blocks(before).await?,

@@ -172,6 +172,7 @@ impl OutcomeJson {
             reason: None,
             paid_before: None,
             id_known: false,
+
             from: None,
             to: None,
             parties: PartiesJson::default(),
@@ -183,17 +184,20 @@ impl OutcomeJson {
             split: SplitJson::default(),
             is_chosen: false,
             is_payment: true,
+
             time_ms: None,
             details: DetailsJson::default(),
             refunded: None,
             refunded_text: None,
             terms: TermsJson::default(),
             reach: ReachJson::default(),
+
             hold_state: None,
             may_be_charged: false,
             charged_by: None,
             charged: None,
             charged_text: None,
+
             swept: Vec::new(),
             schedule_notes: Default::default(),
             payer_unit: Unit::NONE,

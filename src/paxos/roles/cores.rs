@@ -177,6 +177,7 @@ impl Reconcile {
                 self.on_hello_after(peer, knows, height, members)
             }
             ToReconcile::LinkChanged(LinkChanged { peer, up, .. }) => self.on_link(peer, up),
+
             ToReconcile::Gap(height) => self.on_gap(height),
             ToReconcile::ReconcileRequest(from) => self.on_request(from),
             ToReconcile::ReconcileAck(from, ack) => self.on_ack(from, &ack),
@@ -186,6 +187,7 @@ impl Reconcile {
                 self.on_bytes(from);
                 Vec::new()
             }
+
             ToReconcile::Learned(height) => {
                 self.on_learned(height);
                 Vec::new()
@@ -199,6 +201,7 @@ impl Reconcile {
                 }
                 effects
             }
+
             ToReconcile::SiteAdded(site) => {
                 self.add_site(site);
                 Vec::new()

@@ -218,6 +218,7 @@ impl Worker {
     fn answer(&mut self, question: Question) {
         match question {
             Question::Statement(statement) => self.begin_statement(statement),
+
             Question::Past(queries, reply_to) => {
                 self.reply(reply_to, |index| queries.iter().map(|query| find_past(index, query)).collect())
             }
@@ -231,6 +232,7 @@ impl Worker {
                 self.reply(reply_to, |index| index.height_of_payment(id, &payers, &payees))
             }
             Question::Charge(hold, reply_to) => self.reply(reply_to, |index| index.find_charge(&hold)),
+
             Question::Refunded(entries, reply_to) => {
                 self.reply(reply_to, |index| entries.iter().map(|one| index.refunded_of(one)).collect())
             }
@@ -242,6 +244,7 @@ impl Worker {
             }),
             Question::Refunds(payments, reply_to) => self.reply(reply_to, |index| index.add_settled_refunds(payments)),
             Question::HaveRefunds(payments, reply_to) => self.reply(reply_to, |index| index.have_refunds(&payments)),
+
             Question::Accounts(query, access, reply_to) => {
                 self.reply(reply_to, |index| Ok(index.names(&query, &*access)))
             }

@@ -170,6 +170,7 @@ impl Finding {
     fn text(&self) -> String {
         let account = self.account;
         let unit = Unit::of(account);
+
         match &self.harm {
             Harm::EarlySweep(Sweep { to, amount, .. }) => {
                 format!("{account} gets {} back from {to}", unit.show(*amount))
@@ -188,6 +189,7 @@ impl Finding {
                     paxbank("expire").arg(account)
                 )
             }
+
             Harm::SweptPack(Sweep { to, amount, .. }) => {
                 format!("{account} gets {} back from {to}, as a new pack", unit.show(*amount))
             }
@@ -204,6 +206,7 @@ impl Finding {
             Harm::WrongPack { amount } => {
                 format!("{account} has {} in a pack with a wrong date. Repeat this after its sweep", unit.show(*amount))
             }
+
             Harm::SweptDebt { part, sweep: Sweep { to, amount, .. }, .. } => {
                 format!("{account} gets {} back from {to}, for its debt at {}", unit.show(*amount), part.home())
             }
