@@ -46,7 +46,7 @@ pub(super) fn hashes_of(legs: &[OneLeg]) -> [u64; 2] {
     let mut hasher = Hasher::new("paxbank order twins 1");
     hasher.number(plain);
     for twin in twins {
-        TwinMarks::of(twin).hash_into(&mut hasher);
+        twin.hash_into(&mut hasher);
     }
     [short_hash(&mut hasher), plain]
 }
@@ -85,23 +85,31 @@ impl<'a> TwinMarks<'a> {
     }
 }
 
-/// Returns the positional legs that pay the same as another one, but have other marks. Swapping two such legs would not
-/// change the plain hash.
-fn distinct_twins(legs: &[OneLeg]) -> Vec<&OneLeg> {
+/// Returns the marks of the positional legs that pay the same as another one, but have other marks. Swapping two such
+/// legs would not change the plain hash.
+fn distinct_twins(legs: &[OneLeg]) -> Vec<TwinMarks<'_>> {
     // The fast path: the legs of most batches have no marks, or all the same.
     if legs.iter().all(|leg| TwinMarks::of(leg) == TwinMarks::of(&legs[0])) {
         return Vec::new();
     }
 
-    let mut by_terms: BTreeMap<_, Vec<&OneLeg>> = BTreeMap::new();
+    let mut by_terms: BTreeMap<_, Vec<TwinMarks<'_>>> = BTreeMap::new();
     for leg in legs.iter().filter(|leg| leg.position.is_some() && !leg.details.ends_hold()) {
         let sale = leg.lookup.as_ref().and_then(|lookup| lookup.payment.as_deref());
         let terms = (leg.from.first(), leg.to.first(), leg.amount, leg.details.refund_of, sale);
-        by_terms.entry(terms).or_default().push(leg);
+        by_terms.entry(terms).or_default().push(TwinMarks::of(leg));
     }
+    by_terms.retain(|_, twins| twins.iter().any(|twin| *twin != twins[0]));
 
-    let differ = |twins: &Vec<&OneLeg>| twins.iter().any(|leg| TwinMarks::of(leg) != TwinMarks::of(twins[0]));
-    by_terms.into_values().filter(differ).flatten().collect()
+    // A retry may name another site, unless the sites tell the legs apart.
+    for twins in by_terms.values_mut() {
+        if twins.iter().all(|twin| twin.sites == twins[0].sites) {
+            for twin in twins {
+                twin.sites = [None, None];
+            }
+        }
+    }
+    by_terms.into_values().flatten().collect()
 }
 
 impl Client {
@@ -314,4 +322,31 @@ fn key_records(legs: &[OneLeg], key: OrderKey, name: &str, uses: &[(AccountId, O
         }));
     }
     records
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Returns the hash that a batch of equal payments with these notes and sites records.
+    fn recorded_hash(rows: [(&str, &str); 2]) -> u64 {
+        let mut legs = Vec::new();
+        for (position, (note, site)) in rows.into_iter().enumerate() {
+            legs.push(OneLeg {
+                site: Some(site.parse().unwrap()),
+                details: Details::new("", note, None).unwrap(),
+                position: Some(position),
+                ..OneLeg::new("A".parse().unwrap(), "B".parse().unwrap(), Amount::new(7))
+            });
+        }
+        hashes_of(&legs)[0]
+    }
+
+    #[test]
+    fn k4_legs_that_differ_only_in_their_notes_can_be_retried_at_another_site() {
+        let first = recorded_hash([("rent", "B"), ("fee", "B")]);
+        assert_eq!(first, recorded_hash([("rent", "C"), ("fee", "C")]));
+        assert_ne!(first, recorded_hash([("fee", "C"), ("rent", "C")]));
+        assert_ne!(recorded_hash([("fee", "B"), ("fee", "C")]), recorded_hash([("fee", "C"), ("fee", "B")]));
+    }
 }
