@@ -4,7 +4,9 @@ use std::process::Stdio;
 
 use paxos_banking::ledger::{AccountState, Answer, Approval, Found, Verdict};
 use paxos_banking::types::{Amount, Height, Seq};
-use paxos_banking::wire::client::{Balance, Call, CallBody, FailureCode, ReplyBody, Transfer, TransferOutcome};
+use paxos_banking::wire::client::{
+    Balance, Call, CallBody, Failure, FailureCode, ReplyBody, Transfer, TransferOutcome,
+};
 use serde_json::json;
 use tokio::io::AsyncWriteExt as _;
 
@@ -57,6 +59,26 @@ async fn r10_after_expired_only_a_line_with_a_reference_gets_a_new_id() {
         assert_eq!(run_until_expired(&[way], true).await, (0, 1), "{way}");
         assert_eq!(run_until_expired(&[way], false).await, (4, 1), "{way}");
     }
+}
+
+#[tokio::test]
+async fn c12_a_named_run_sends_nothing_while_the_index_cannot_tell_which_cards_were_replaced() {
+    let mut bank = Bank::new().await;
+    bank.close("B");
+    bank.close("C");
+    let home = bank.start("A", |call| match call.ask {
+        CallBody::Accounts(_) => vec![Act::Send(ReplyBody::Failed(Failure::index_is("being built. Try again.")))],
+        ref ask if transfers_in(ask).is_some() => vec![all(call, &approved("A", 1, None))],
+        _ => vec![failed(FailureCode::BadCall)],
+    });
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("transfers.txt");
+    std::fs::write(&file, "(A, new@A, 1)\n").unwrap();
+
+    let run = ["run", file.to_str().unwrap(), "--nodes", &home.address, "--reference=march", "--deadline=3s"];
+    let (status, value) = json_of(&run).await;
+    assert_eq!((status, home.transfers().len()), (3, 0), "{value}");
+    assert!(value.to_string().contains("The index is being built"), "{value}");
 }
 
 #[cfg(unix)]

@@ -29,11 +29,15 @@ const LOOKUP_WITHIN: Duration = Duration::from_secs(5);
 pub(super) struct ReferenceSearch {
     client: Client,
     within: Duration,
+    /// The time for a question without whose answer the run cannot begin.
+    whole_time: Duration,
     sites: Vec<NodeId>,
     /// The sites that are not asked, because they have failed to answer.
     unreachable: RefCell<BTreeSet<NodeId>>,
     /// The unreachable sites that a search would have asked.
     missed: RefCell<BTreeSet<NodeId>>,
+    /// The reason why no site has told which cards were replaced.
+    replacements_error: RefCell<Option<ClientError>>,
 }
 
 impl ReferenceSearch {
@@ -42,9 +46,11 @@ impl ReferenceSearch {
         Self {
             client: client.clone(),
             within: within.min(LOOKUP_WITHIN),
+            whole_time: within,
             sites: report.nodes.keys().copied().collect(),
             unreachable: RefCell::new(silent.collect()),
             missed: RefCell::default(),
+            replacements_error: RefCell::default(),
         }
     }
 
@@ -106,17 +112,32 @@ impl ReferenceSearch {
     }
 
     async fn find_replacements(&self, site: NodeId, query: AccountsQuery) -> Vec<(AccountId, AccountId)> {
+        if self.replacements_error.borrow().is_some() {
+            return Vec::new();
+        }
+
         let site = serving_site(&self.client, site);
         let asked = (!self.unreachable.borrow().contains(&site)).then_some(site);
-        match self.client.replaced_cards(asked, query, self.within).await {
+        let mut answer = self.client.replaced_cards(asked, query.clone(), self.within).await;
+        if answer.as_ref().is_err_and(|error| !matches!(error, ClientError::Failed(_))) {
+            answer = self.client.replaced_cards(None, query, self.whole_time).await;
+        }
+
+        match answer {
             Ok(cards) => cards.iter().map(|card| (card.old, card.new)).collect(),
             // A node without an index accepts no references either.
             Err(ClientError::Failed(_)) => Vec::new(),
-            Err(_) => {
-                self.missed.borrow_mut().insert(site);
+            Err(error) => {
+                self.replacements_error.replace(Some(error));
                 Vec::new()
             }
         }
+    }
+
+    /// Fails if no site has answered a question about replaced cards. A site may recover in time for the payments, which
+    /// would then be made again with the new cards (C12).
+    pub(super) fn check_replacements(&self) -> Result<(), ClientError> {
+        self.replacements_error.take().map_or(Ok(()), Err)
     }
 
     /// Returns the payee, if a part has used the reference in `key`. A client that may pay but not read gets `assumed`.

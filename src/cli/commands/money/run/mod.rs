@@ -228,7 +228,9 @@ impl RunFile {
         if self.flags.name().is_none() && !self.dry_run {
             return Ok(());
         }
-        homes.recognize_lost_cards(lines).await.map_err(|error| temp_file_error(&error))
+
+        homes.recognize_lost_cards(lines).await.map_err(|error| temp_file_error(&error))?;
+        Ok(homes.search.check_replacements()?)
     }
 
     fn consent(&self, output: Output) -> Consent {
