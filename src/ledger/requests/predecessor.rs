@@ -13,4 +13,6 @@ pub(crate) struct Predecessor {
     pub(crate) holds: Vec<HoldId>,
     /// True if the unsettled log shows that `new` was in use before the replacement.
     pub(crate) is_merged_in_log: bool,
+    /// The time at which the unsettled log first moves the money of `old` to `new`.
+    pub(crate) logged_ms: Option<u64>,
 }

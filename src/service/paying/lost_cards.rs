@@ -299,10 +299,10 @@ impl Service {
     ) -> Result<Vec<ReplacedCard>, Failure> {
         let mut steps = Vec::new();
         let mut last = card.whole();
-        while let Some(&Predecessor { old, new, is_merged_in_log: false, .. }) =
+        while let Some(&Predecessor { old, new, is_merged_in_log: false, logged_ms, .. }) =
             lineage.iter().find(|one| one.old == last)
         {
-            let question = |reply_to| Question::BlankReplacement { old, new, reply_to };
+            let question = |reply_to| Question::BlankReplacement { old, new, logged_ms, reply_to };
             let height = self.account(new).await?.height;
             let time_ms =
                 if index.is_ok() { self.ask_for_order(index, question, Some(height)).await? } else { Some(0) };

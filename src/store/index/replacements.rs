@@ -45,9 +45,14 @@ impl Replacements {
 }
 
 impl ChainIndex {
-    /// Returns the time at which `new` has replaced `old`, which is `u64::MAX` until that is settled. Returns `None` for a
-    /// merger: `new` has had money, or has replaced another card, before (C12).
-    pub(super) fn blank_replacement_ms(&self, old: AccountId, new: AccountId) -> io::Result<Option<u64>> {
+    /// Returns the time at which `new` has replaced `old`. Until that is settled, the time is `logged_ms` from this site's
+    /// log, or else `u64::MAX`. Returns `None` for a merger: `new` has had money, or has replaced another card, before (C12).
+    pub(super) fn blank_replacement_ms(
+        &self,
+        old: AccountId,
+        new: AccountId,
+        logged_ms: Option<u64>,
+    ) -> io::Result<Option<u64>> {
         let newest = self.parts_of(new).into_iter().filter_map(|part| self.newest_of(part)).collect();
 
         // The position and the time of the replacement, and of the other entries that count.
@@ -68,8 +73,40 @@ impl ChainIndex {
         }
 
         // The replacement by an offline site is settled after the payments that other sites have made since.
-        let (position, time_ms) = replacements.into_iter().min().unwrap_or((u64::MAX, u64::MAX));
+        let (position, time_ms) = replacements.into_iter().min().unwrap_or((u64::MAX, logged_ms.unwrap_or(u64::MAX)));
         let is_merger = uses.iter().any(|(used_at, used_ms)| *used_at < position && *used_ms <= time_ms);
         Ok((!is_merger).then_some(time_ms))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use crate::ledger::{Action, Block, Extras, Operation, Run};
+    use crate::store::index::tests::RandomChain;
+    use crate::types::{AccountId, Amount, Hash, Height, Seq, TransferId};
+
+    #[test]
+    fn c12_a_settled_top_up_makes_no_merger_of_an_earlier_replacement_that_is_still_in_the_log() {
+        let [till, old, new] = ["till@A", "old@B", "new@A"].map(|name| name.parse::<AccountId>().unwrap());
+        let mut chain = RandomChain::of(0, vec![till, old]);
+        let operations = vec![
+            Operation { id: TransferId::from_parts(100, 1), action: Action::Open { account: new } },
+            Operation {
+                id: TransferId::from_parts(500, 2),
+                action: Action::Transfer { from: till, to: new, amount: Amount::new(5) },
+            },
+        ];
+        let runs = vec![Run { origin: till.home(), first: Seq(1), operations }];
+        let block = Block::with_extras(Height(1), chain.tip().1, Hash::ZERO, runs, vec![Extras::default()]).unwrap();
+        chain.blocks.push(Arc::new(block));
+
+        let folder = tempfile::tempdir().unwrap();
+        let mut index = chain.open(&folder.path().join("index"));
+        chain.add_missing_blocks(&mut index);
+
+        let replaced_ms = |logged_ms| index.blank_replacement_ms(old, new, logged_ms).unwrap();
+        assert_eq!([Some(400), Some(600), None].map(replaced_ms), [Some(400), None, None]);
     }
 }

@@ -63,6 +63,7 @@ pub(crate) enum Question {
     BlankReplacement {
         old: AccountId,
         new: AccountId,
+        logged_ms: Option<u64>,
         reply_to: oneshot::Sender<Result<Option<u64>, Failure>>,
     },
     /// The height at which one of the payers has paid one of the payees under this id.
@@ -225,8 +226,8 @@ impl Worker {
             Question::Payers(queries, unsettled, reply_to) => {
                 self.reply(reply_to, |index| queries.iter().map(|one| index.find_payers(one, &unsettled)).collect())
             }
-            Question::BlankReplacement { old, new, reply_to } => {
-                self.reply(reply_to, |index| index.blank_replacement_ms(old, new))
+            Question::BlankReplacement { old, new, logged_ms, reply_to } => {
+                self.reply(reply_to, |index| index.blank_replacement_ms(old, new, logged_ms))
             }
             Question::Payment { id, payers, payees, reply_to } => {
                 self.reply(reply_to, |index| index.height_of_payment(id, &payers, &payees))

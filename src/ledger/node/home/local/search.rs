@@ -102,6 +102,19 @@ impl LocalBank {
         self.seqs_with(key).into_iter().filter_map(entry)
     }
 
+    /// Returns the time of the oldest unsettled entry with a key that `is_wanted` accepts.
+    pub(in crate::ledger::node::home) fn first_time_with(
+        &self,
+        key: &LogKey<'static>,
+        is_wanted: impl Fn(&Operation, Option<&Details>) -> bool,
+    ) -> Option<u64> {
+        self.seqs_with(key).into_iter().find_map(|seq| {
+            let operation = self.unsettled_entry(seq)?;
+            let (time_ms, details) = self.time_and_details_of(seq);
+            is_wanted(operation, details).then(|| time_ms.unwrap_or(operation.id.unix_ms()))
+        })
+    }
+
     /// Frees the tables that a block has outdated.
     pub(in crate::ledger::node::home) fn drop_settled_keys(&mut self) {
         let log_first = self.log_first();

@@ -123,7 +123,10 @@ impl CardLineage {
         let describe = |&Succession { old, new }: &Succession| {
             let paid_holds = holds::holds_about(local, old).into_iter().filter(|((from, _), _)| from.whole() == old);
             let holds = paid_holds.map(|(id, _)| id).collect();
-            Predecessor { old, new, holds, is_merged_in_log: is_merged_in_log(local, old, new) }
+            let logged_ms = local.first_time_with(&LogKey::Account(new), |operation, details| {
+                details.is_some_and(Details::replaces_payer) && operation.account().whole() == old
+            });
+            Predecessor { old, new, holds, is_merged_in_log: is_merged_in_log(local, old, new), logged_ms }
         };
         self.replacements.iter().map(describe).collect()
     }
