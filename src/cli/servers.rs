@@ -62,7 +62,7 @@ pub(super) fn reached_at(host: &str, listen: &str) -> Option<String> {
 
 /// Returns the path of the settings that `init` has written to a folder. The file may be missing.
 pub(super) fn first_node_file(folder: &Path) -> PathBuf {
-    // The name in the file tells the settings from a copy, such as `hq.old.toml`.
+    // A copy, such as `hq.old.toml`, has an id that differs from its file name.
     let is_from_init = |file: &PathBuf| {
         let id = format!("id = {}", json!(file.file_stem().and_then(|name| name.to_str())));
         let text = read_file(file).ok().flatten().unwrap_or_default();

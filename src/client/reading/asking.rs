@@ -280,7 +280,7 @@ impl Client {
                 && Instant::now() >= until
                 && matches!(ask(Duration::ZERO).row().route, CallHandler::Lookup);
             // A node that hangs keeps its links for a while, so the node that answers instead has no doubt of its own.
-            let late_node = node.filter(|_| wanted != node && previous.is_some());
+            let late_node = if wanted != node && previous.is_some() { node } else { None };
             // A reachable node's error explains more than an unreachable node's.
             let last = match (ClientError::of(error), previous.take()) {
                 (ClientError::NoNode(_), Some(late @ ClientError::Late(_))) => late,

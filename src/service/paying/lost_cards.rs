@@ -105,7 +105,7 @@ impl Service {
         Ok(Order::Transfers(requests, until))
     }
 
-    /// Gives each leg that repeats a payment of a replaced card its first form.
+    /// Rewrites each leg that repeats a payment of a replaced card, so that it names the accounts of that payment.
     pub(super) async fn add_first_attempts(&self, index: &Statements, legs: &mut [Leg]) -> Result<(), Failure> {
         for leg in legs.iter_mut().filter(|leg| self.names_successor(leg.shares().map(|share| &share.request))) {
             let Some(first) = self.first_attempt(index, leg).await? else { continue };

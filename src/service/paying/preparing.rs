@@ -292,7 +292,7 @@ impl Service {
             // The index also reports the call key of a refund, and the mere text of a hold (K2). Neither shows a retry.
             let is_key_question = !needs_index(&transfer.details);
             let shows_retry = is_key_question || transfer.details.uses_reference(transfer.request.amount);
-            transfer.past = Past { used: past.used.filter(|_| shows_retry), ..past };
+            transfer.past = if shows_retry { past } else { Past { used: None, ..past } };
         }
         Ok(())
     }

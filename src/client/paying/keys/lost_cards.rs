@@ -59,9 +59,12 @@ impl Client {
     ) -> Result<Vec<ReplacedCard>, ClientError> {
         let mut cards = BTreeSet::new();
         for leg in legs {
-            let refunded = leg.lookup.as_ref().and_then(|lookup| lookup.payers.as_ref());
-            let lists = [&leg.from, &leg.to].into_iter().filter(|_| leg.lookup.is_none()).chain(refunded);
-            cards.extend(lists.flat_map(AccountList::iter).filter(|card| !card.lacks_home()).map(|card| card.whole()));
+            let lists = match &leg.lookup {
+                Some(lookup) => Vec::from_iter(&lookup.payers),
+                None => vec![&leg.from, &leg.to],
+            };
+            let accounts = lists.into_iter().flat_map(AccountList::iter);
+            cards.extend(accounts.filter(|card| !card.lacks_home()).map(|card| card.whole()));
         }
 
         let mut replaced = Vec::new();

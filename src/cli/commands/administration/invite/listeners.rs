@@ -39,7 +39,7 @@ impl Listeners {
         hosts: &[String],
     ) -> Result<Self, String> {
         // The addresses of a node that dials out are of no use to other machines.
-        let earlier = |key| invitation.value(key).filter(|_| invitation.listens_for_peers());
+        let earlier = |key| if invitation.listens_for_peers() { invitation.value(key) } else { None };
         let advertised = earlier("client-advertise").or(earlier("client-listen"));
         let host = match (hosts.first(), advertised) {
             (Some(named), _) => servers::host(named).map_err(|why| format!("{voter}={named}: {why}"))?,

@@ -18,7 +18,8 @@ use crate::types::{AccountId, Amount, NodeId, sum};
 impl Leg {
     /// Returns the payers of a pay-out. Any other leg has none.
     pub(super) fn emptied(&self) -> impl Iterator<Item = AccountId> {
-        self.payers().filter(|_| self.price == Price::All).map(|share| share.request.from)
+        let payers = if self.price == Price::All { Some(self.payers()) } else { None };
+        payers.into_iter().flatten().map(|share| share.request.from)
     }
 }
 

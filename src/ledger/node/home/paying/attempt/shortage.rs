@@ -190,7 +190,10 @@ impl Judge<'_> {
         let Shortage { divided, waited, situation, silent, .. } = *shortage;
         let DividedOrder { bills, here, missing, .. } = divided;
 
-        let short = shortage.reached.as_ref().filter(|_| situation == Situation::Exhausted).unwrap_or(here);
+        let short = match &shortage.reached {
+            Some(reached) if situation == Situation::Exhausted => reached,
+            _ => here,
+        };
         let leg = missing.map(|(leg, _)| leg).or(short.short).unwrap_or_default();
         let spendable = short.total(leg);
         let refusal = match (missing, situation) {
