@@ -102,7 +102,7 @@ pub(in crate::http) async fn download_journal(
     let writer = JournalWriter::new(params.format, dialect, columns.unwrap_or_default());
     let header = Bytes::from(writer.header(&journal));
     let download = Download { caller, journal, writer, _permit: permit };
-    Ok(response.streaming(large::in_parts(iter([Ok(header)]).chain(try_unfold(download, Download::next_chunk)))))
+    Ok(response.streaming(large::in_pieces(iter([Ok(header)]).chain(try_unfold(download, Download::next_chunk)))))
 }
 
 /// A journal whose next part is read when the caller has received the previous one.

@@ -1,4 +1,4 @@
-//! Responses that can be large. Another thread encodes them, and they are sent in parts, so that the HTTP thread keeps
+//! Responses that can be large. Another thread encodes them, and they are sent in pieces, so that the HTTP thread keeps
 //! answering other requests.
 
 use std::convert::Infallible;
@@ -14,8 +14,8 @@ use tokio::task::yield_now;
 
 use crate::wire::offload::offload;
 
-/// Maximum size of a part of a body. The HTTP thread copies and encrypts a part without a pause.
-const PART_BYTES: usize = 64 << 10;
+/// Maximum size of a piece of a body. The HTTP thread copies and encrypts a piece without a pause.
+const PIECE_BYTES: usize = 64 << 10;
 
 /// Returns a response with the JSON of the value that `build` makes out of a number of `items`.
 pub(in crate::http) async fn json<T: Serialize + 'static>(
@@ -31,21 +31,21 @@ pub(in crate::http) async fn json<T: Serialize + 'static>(
 
 /// Completes a response with a body of any size.
 pub(in crate::http) fn with_body(mut head: HttpResponseBuilder, body: Bytes) -> HttpResponse {
-    if body.len() <= PART_BYTES {
+    if body.len() <= PIECE_BYTES {
         return head.body(body);
     }
-    head.body(SizedStream::new(body.len() as u64, parts::<Infallible>(body)))
+    head.body(SizedStream::new(body.len() as u64, pieces::<Infallible>(body)))
 }
 
 /// Splits the large chunks of a streamed body.
-pub(in crate::http) fn in_parts<E>(
+pub(in crate::http) fn in_pieces<E>(
     chunks: impl Stream<Item = Result<Bytes, E>>,
 ) -> impl Stream<Item = Result<Bytes, E>> {
-    chunks.map_ok(parts::<E>).try_flatten()
+    chunks.map_ok(pieces::<E>).try_flatten()
 }
 
-/// Returns the parts of a chunk. Other requests get a turn between two parts.
-fn parts<E>(chunk: Bytes) -> impl Stream<Item = Result<Bytes, E>> {
+/// Returns the pieces of a chunk. Other requests get a turn between two pieces.
+fn pieces<E>(chunk: Bytes) -> impl Stream<Item = Result<Bytes, E>> {
     unfold((chunk, true), |(mut rest, is_first): (Bytes, bool)| async move {
         if rest.is_empty() {
             return None;
@@ -54,8 +54,8 @@ fn parts<E>(chunk: Bytes) -> impl Stream<Item = Result<Bytes, E>> {
             yield_now().await;
         }
 
-        let part = rest.split_to(PART_BYTES.min(rest.len()));
-        Some((Ok(part), (rest, false)))
+        let piece = rest.split_to(PIECE_BYTES.min(rest.len()));
+        Some((Ok(piece), (rest, false)))
     })
 }
 
@@ -69,13 +69,13 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn the_thread_is_free_between_the_parts_of_a_chunk() {
-        let chunk: Bytes = (0..=PART_BYTES).map(|index| index.to_le_bytes()[0]).collect();
-        let mut body = pin!(in_parts(iter([Ok(chunk.clone()), Err("broken")])));
+    async fn the_thread_is_free_between_the_pieces_of_a_chunk() {
+        let chunk: Bytes = (0..=PIECE_BYTES).map(|index| index.to_le_bytes()[0]).collect();
+        let mut body = pin!(in_pieces(iter([Ok(chunk.clone()), Err("broken")])));
 
-        assert_eq!(body.next().now_or_never(), Some(Some(Ok(chunk.slice(..PART_BYTES)))));
+        assert_eq!(body.next().now_or_never(), Some(Some(Ok(chunk.slice(..PIECE_BYTES)))));
         assert_eq!(body.next().now_or_never(), None);
-        assert_eq!(body.next().await, Some(Ok(chunk.slice(PART_BYTES..))));
+        assert_eq!(body.next().await, Some(Ok(chunk.slice(PIECE_BYTES..))));
         assert_eq!(body.next().await, Some(Err("broken")));
     }
 }

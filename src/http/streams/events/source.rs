@@ -168,7 +168,7 @@ impl EventSource {
         // Otherwise nginx holds events back until its buffer is full.
         response.insert_header(("x-accel-buffering", "no"));
         // The next events are read only after the client has received the previous ones.
-        Ok(response.streaming(large::in_parts(open.events().take_until(SocketWatch::of(request).closed()))))
+        Ok(response.streaming(large::in_pieces(open.events().take_until(SocketWatch::of(request).closed()))))
     }
 }
 
