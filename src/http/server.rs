@@ -51,7 +51,7 @@ fn threads_for(cores: usize) -> usize {
 /// A running server. Dropping it closes all connections.
 pub(super) struct Server {
     stop: oneshot::Sender<bool>,
-    /// Closed after the listeners.
+    /// Resolves once the server has stopped, and its listeners are closed.
     stopped: oneshot::Receiver<()>,
 }
 

@@ -201,7 +201,7 @@ const _: () = {
 
     // The nodes that have voted for an unwritten block would suspect a crashed proposer, and start a needless round.
     assert!(POSTPONED_MAX.as_millis() < watch.as_millis());
-    // One late HELLO does not close a connection.
+    // A single late HELLO must not close a connection.
     assert!(2 * heartbeat.as_millis() < NetworkTiming::DEFAULT.silence.as_millis());
     // The entries of shops can wait for the beat (D9).
     assert!(BEAT.as_millis() + BEAT_MARGIN.as_millis() <= settle_age.as_millis());

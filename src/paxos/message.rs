@@ -22,8 +22,8 @@ pub const PROTOCOL_VERSION: u32 = 14;
 /// The highest version of the peer protocol. Two nodes use the highest version that both know.
 pub const PROTOCOL_NEWEST: u32 = 14;
 
-/// The `version` that a HELLO claims to need. A node that is too old therefore leaves the refusal to this one. The logs
-/// of both then say which node to upgrade, whichever has dialled.
+/// The minimum `version` that a HELLO announces. It is so low that an outdated peer accepts the HELLO, and this node
+/// refuses the connection instead. The logs of both then say which node to upgrade, whichever has dialled.
 pub const HELLO_VERSION: u32 = 2;
 const _: () = assert!(HELLO_VERSION < PROTOCOL_VERSION && PROTOCOL_VERSION <= PROTOCOL_NEWEST);
 

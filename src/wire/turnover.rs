@@ -78,8 +78,8 @@ impl TurnoverQuery {
 }
 
 impl Sellers {
-    /// Returns true if a payment between two accounts with the same name counts. It is no sale of `sales@B` that
-    /// `sales@A` pays it.
+    /// Returns true if a payment between two accounts with the same name counts. For example, a payment from `sales@A`
+    /// to `sales@B` is not a sale.
     pub(crate) fn counts_namesakes(&self) -> bool {
         *self == Self::All
     }

@@ -20,7 +20,7 @@ pub(super) struct UnansweredBatch {
     pub(super) ids: Vec<TransferId>,
     /// Number of requests without an answer.
     pub(super) open: usize,
-    /// True if its plain transfers may get advances. A leg has that right in itself.
+    /// True if the plain transfers of the batch may get advances. Each leg has its own flag for that.
     pub(super) may_borrow: bool,
     pub(super) reply_to: Recipient<Answers>,
 }

@@ -14,11 +14,12 @@ use crate::platform::process::thread_times;
 /// A thread is listed if it has at least this share of the busiest thread's time.
 const LISTED_SHARE_MIN: f64 = 0.02;
 
-/// The name and the processor time of each thread, by the ids of its process and of itself.
+/// The name and the processor time of each thread, by process id and thread id.
 #[derive(Clone, Debug, Default)]
 pub(super) struct ThreadTimes(BTreeMap<(u32, u32), (String, Duration)>);
 
-/// The threads of the node that has the busiest one, each with its microseconds for one payment. The busiest is first.
+/// The microseconds per payment of each thread of one node, highest first. That node is the one with the busiest
+/// thread.
 pub(super) struct ThreadCosts(Vec<(String, f64)>);
 
 impl ThreadTimes {

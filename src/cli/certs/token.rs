@@ -84,7 +84,7 @@ fn set_token(folder: &Path, client: ClientName, debit: &[AccountPattern], token:
     }
     access_file::checked_with(&access, &file.text, &values).map_err(|error| error.to_string())?;
 
-    // The token is written before its fingerprint, which could not bring it back.
+    // Write the token before its fingerprint, because a token cannot be recovered from a fingerprint.
     let token_file = folder.join(format!("{client}.token"));
     write_file(&token_file, format!("{token}\n"), 0o600)?;
     access_file::set_values(&access, &values)?;

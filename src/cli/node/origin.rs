@@ -89,7 +89,7 @@ impl NodeFlags {
             let mut refusals = Vec::new();
             for (peer, address) in &peers {
                 match fetch_genesis(self.id, cluster, *peer, address, access).await {
-                    // Only a shop starts with a store of another id than its settings name.
+                    // Only a shop may start with a cluster id that differs from the one in its settings.
                     Ok((genesis, _)) if genesis.cluster() != cluster && !self.dial_out => {
                         return Err(CommandFailure::usage(format!(
                             "The bank {} was restored, and has a new id. Write this node's invitation again with \

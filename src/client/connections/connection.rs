@@ -446,7 +446,8 @@ fn within(until: Instant) -> Duration {
     left.saturating_sub((left / 10).min(Duration::from_millis(500)))
 }
 
-// A till's budget ends within the first try, because a repeated refusal has fewer facts.
+// A till's budget must end within the first attempt, because the answer to a retry has fewer details than the first
+// refusal.
 const _: () = assert!((BUDGET_MS as u128) < ClientOptions::DEFAULT.try_within.as_millis() * 9 / 10);
 
 /// Locks a mutex, also after a panic of another holder: each change under these locks is a single step.

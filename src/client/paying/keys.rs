@@ -273,7 +273,8 @@ fn hash_of(legs: &[OneLeg]) -> u64 {
         if let Some(payment) = lookup.as_ref().and_then(|lookup| lookup.payment.as_deref()) {
             hasher.text(&canonical(payment));
         }
-        // A row that is too invalid to be a leg moves the later ones, which their references show if they have any.
+        // An invalid row may yield no leg, and so shift the later legs. A leg's reference shows that shift, so only a
+        // leg without a reference needs its position in the hash.
         if let Some(position) = position.filter(|position| *position != index && details.reference.is_none()) {
             hasher.number(position as u64);
         }

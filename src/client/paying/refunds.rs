@@ -70,8 +70,8 @@ impl Client {
         together: bool,
     ) -> BoxFuture<'a, ()> {
         Box::pin(async move {
-            // The accounts of the earlier payment count: the payers that its site has added, and the site that was
-            // credited, whichever site a retry names.
+            // Use the accounts of the earlier payment, whichever site a retry names. They include the payers that its
+            // site has added, and the part that was credited.
             let mut legs = Cow::Borrowed(legs);
             for (position, result) in results.iter().enumerate() {
                 let Ok(receipt) = result else { continue };

@@ -75,7 +75,7 @@ impl TryFrom<NumberParam> for TimeParam {
     type Error = String;
 
     fn try_from(NumberParam(time): NumberParam) -> Result<Self, String> {
-        // As milliseconds, these numbers are in the first months of 1970. As seconds, they are the years 2001 to 2286.
+        // These numbers are in the first months of 1970 as milliseconds, and in the years 2001 to 2286 as seconds.
         if (1_000_000_000..=10_000_000_000).contains(&time) {
             return Err(format!("{time} is a time in seconds, but times are in milliseconds; send {time}000"));
         }

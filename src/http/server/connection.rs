@@ -35,7 +35,7 @@ impl NewConnection {
     ) {
         let Self { socket, attendance, slot: _slot } = self;
         let Ok(socket) = TcpStream::from_std(socket) else { return };
-        // Without this option, responses are only slower.
+        // Ignore a failure, because it only makes responses slower.
         drop(socket.set_nodelay(true));
         let client = socket.peer_addr().ok();
 

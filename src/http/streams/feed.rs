@@ -47,8 +47,8 @@ struct ChainEnd {
     gaps: Option<FromNode<Gaps>>,
 }
 
-/// The last read of a value, and its beginning. Any caller can complete the read, so none waits for another one, whose
-/// thread may be busy.
+/// The last read of a value, and the time at which it began. Any caller can complete the read, so no caller waits for
+/// another whose thread may be busy.
 struct SharedRead<T>(std::sync::Mutex<Option<(Instant, Shared<BoxFuture<'static, T>>)>>);
 
 impl<T: Clone> SharedRead<T> {

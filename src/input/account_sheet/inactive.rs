@@ -97,7 +97,7 @@ impl AccountSheet {
         Err(TableError { line: unwanted.first().copied().unwrap_or(1), what })
     }
 
-    /// Fails if a doubtful column speaks against a row that would get money, and that has no real state.
+    /// Fails if a doubtful column suggests that a row with money is dead, and no real state column decides that row.
     fn check_doubtful_columns(&self, funded_lines: &BTreeSet<u64>) -> Result<(), TableError> {
         // A file may have several tables, of which only some have a state column.
         let real_columns = self.left_out.state_columns().filter(|(_, states)| states.has_states());

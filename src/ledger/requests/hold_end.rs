@@ -12,7 +12,7 @@ pub(crate) struct HoldPayer {
     pub(crate) held: Amount,
 }
 
-/// The knowledge of a home about the payers of a hold.
+/// The result of asking a home for the payers of a hold.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum HoldLookup {
     /// All payers, first those with money in the hold, in their order.

@@ -12,7 +12,7 @@ use crate::types::{AccountId, Height, UnitTable};
 
 /// Selects the payments of blocks, and optionally adds the balances after each.
 pub struct PaymentFeed {
-    /// The accounts whose payments are wanted. No accounts stand for all.
+    /// The accounts whose payments are wanted. An empty list selects all accounts.
     accounts: Vec<AccountId>,
     balances: Option<NetBalances>,
 }

@@ -179,8 +179,8 @@ impl Reads {
         }
     }
 
-    /// Shows the `other` side of a lost card's entry as that card itself, if it is a successor that the client may not
-    /// read (C15).
+    /// Replaces the `other` account of a lost card's entry by the card itself, if `other` is a successor that the
+    /// client may not read (C15).
     fn hide_successor(&self, card: AccountId, other: &mut AccountId) {
         let (Self::Some(.., facts) | Self::Simulated(_, facts)) = self else { return };
         if facts.may_have_replaced(card, *other) && !self.may_read(*other) {

@@ -55,7 +55,7 @@ impl ChainIndex {
     ) -> io::Result<Option<u64>> {
         let newest = self.parts_of(new).into_iter().filter_map(|part| self.newest_of(part)).collect();
 
-        // The position and the time of the replacement, and of the other entries that count.
+        // Collect the position and the time of the replacement, and of the entries that show a use of the card.
         let mut replacements = Vec::new();
         let mut uses = Vec::new();
         for Cursor { account, mut at } in self.seek_number(newest, FIRST_ENTRIES + 1)? {

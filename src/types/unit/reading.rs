@@ -129,7 +129,8 @@ impl Unit {
         self.read_for_user(text, mark, counts_units, DecimalMark::current())
     }
 
-    /// Like [`Unit::read_counting`]. `users_mark` is the mark that the user has named, which only chooses the advice.
+    /// Like [`Unit::read_counting`]. `users_mark` is the decimal separator that the user has chosen, and affects only
+    /// the advice in an error.
     fn read_for_user(
         self,
         text: &str,

@@ -100,8 +100,8 @@ impl Absences {
         Some(own_ms.min(sites_ms))
     }
 
-    /// Returns a time that the clock of another shop has passed at a moment, if this node is a shop. Shops do not hear
-    /// each other's clocks, but all connected ones follow the time of the voters (D7).
+    /// Returns a lower bound for the clock of another shop at `moment`, if this node is a shop. Shops do not receive
+    /// each other's clock readings, but all connected shops follow the time of the voters (D7).
     fn other_shops_clock_ms(&self, me: NodeId, voters: &BTreeSet<NodeId>, moment: Instant) -> Option<u64> {
         let earliest_ms = voters.iter().filter_map(|voter| self.earlier_clock_ms(me, *voter, moment)).min()?;
         Some(earliest_ms.saturating_sub(JITTER_MS))

@@ -261,8 +261,8 @@ impl StatusReport {
         self.nodes.get(&node).is_some_and(Option::is_some) || self.failed.values().any(has_greeted)
     }
 
-    /// Returns true if a shop, of which this is the last report, was not limited and has left with everything settled. A
-    /// shop that has gone silent, or that had left before, may have been stolen (T6).
+    /// Returns true if this status shows that a removed shop was not limited, and has left with everything settled. A
+    /// shop that has become unreachable, or that had left before, may have been stolen (T6).
     pub(crate) fn confirms_replacements(&self, node: NodeId, departure: Departure) -> bool {
         let is_orderly = match departure {
             Departure::InOrder => true,

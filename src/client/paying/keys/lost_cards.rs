@@ -19,8 +19,8 @@ use crate::wire::lists::ReplacedCard;
 const HASHED_LEGS_MAX: usize = 1 << 19;
 
 impl Client {
-    /// Returns those of the `recorded` hashes that the legs have neither as they are, nor with replaced cards. Asks `site`
-    /// for those cards.
+    /// Returns the `recorded` hashes that match neither the legs nor an earlier form of them with replaced cards. Asks
+    /// `site` for those cards.
     pub(super) fn hashes_of_other_orders<'a>(
         &'a self,
         legs: &'a [OneLeg],

@@ -110,7 +110,7 @@ function resultOf(delivery, setup) {
         actions[String(VOIDS[order.kind])] = { script: () => confirmVoid(delivery, setup) };
     }
 
-    // Whoever shows only the old card must not get money out of the new one.
+    // A person who shows only the old card must not get money out of the new one.
     if (result.approval && isForwarded(delivery) && order.kind === 'load' && setup.tabs.includes(REFUND_TAB)) {
         actions['Void with the new card'] = { tab: REFUND_TAB, draft: { of: outcome.paid_before ?? outcome.id } };
     }

@@ -166,7 +166,7 @@ impl Home {
             self.open_part(step, self.clock.id_of_now(), here);
         }
 
-        // Each pack needs its own entry. What finds no room in the log is forwarded after the next block.
+        // Each pack needs its own entry. If the log is full, the rest is forwarded after the next block.
         let renewed_ms = self.forwarding.renewed_ms(succession.old);
         let mut left = portion;
         while self.local.has_room()

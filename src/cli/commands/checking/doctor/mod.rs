@@ -165,7 +165,7 @@ impl CheckResults {
     /// Joins equal findings about several nodes, so that the report of a large bank stays short.
     fn merge_nodes(&mut self) {
         for finding in std::mem::take(&mut self.0) {
-            // There may be thousands of other findings, such as debts.
+            // Skip the search below for other findings, such as debts, because there may be thousands of them.
             if !matches!(finding.subject, Subject::Nodes(_)) {
                 self.0.push(finding);
                 continue;

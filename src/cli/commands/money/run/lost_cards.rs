@@ -26,7 +26,7 @@ pub(super) struct PaidRow {
 }
 
 impl Homes {
-    /// Gives their first forms to the rows that were paid with another card.
+    /// Restores the original accounts and reference of each row that was paid with another card.
     pub(super) async fn recognize_lost_cards(&self, lines: &mut TransferLines) -> io::Result<()> {
         let mut old_cards = self.find_old_cards(lines).await?;
         if old_cards.is_empty() {
@@ -81,7 +81,8 @@ impl Homes {
             old_cards.entry(new).or_default().insert(old);
         }
 
-        // Of a customer's listed cards, only the latest stands for the others, or two rows would claim one payment.
+        // If the file lists several cards of a customer, only the latest stands for the others. Otherwise two rows
+        // would claim one payment.
         for (old, _) in pairs.iter().filter(|(old, new)| old != new) {
             old_cards.remove(old);
         }

@@ -25,8 +25,8 @@ use crate::wire::client::FailureCode;
 /// The most settlements to wait for while reachable sites forward the money of a replaced card to a payer.
 const FORWARDING_SETTLEMENTS_MAX: usize = 4;
 
-/// The deciding sites that have missed a site which `--closed` does not name, each with all sites that it has missed.
-/// The run does not ask again, because each further line would wait for a settlement of its own.
+/// The sites that each deciding site cannot reach, if `--closed` does not name all of them. The run does not ask again,
+/// because each further line would wait for a settlement of its own.
 #[derive(Default)]
 pub(super) struct Outages(RefCell<BTreeMap<NodeId, BTreeSet<NodeId>>>);
 
@@ -71,7 +71,7 @@ impl Homes {
         lines
     }
 
-    /// Gives a line that is not sent its result. A line that is held back may have been paid by an earlier run.
+    /// Records the result of a line that is not sent. A line that is held back may have been paid by an earlier run.
     async fn end_unsent(&self, slice: &Slice, index: usize, end: End) {
         let line = &slice.lines[index];
         let is_held_back = matches!(end, End::HeldBack(_));
@@ -236,7 +236,7 @@ impl Homes {
                 break;
             }
 
-            // An advance is owed, and the money of a replaced card is as old as that card's.
+            // An advance is a debt, and money from a replaced card keeps its age, so neither counts as a new credit.
             let is_new = |details: &Details| details.debt != Some(DebtMark::Advance) && !details.replaces_payer();
             if entry.details.as_ref().is_none_or(is_new) {
                 older = older.saturating_sub(entry.credit);

@@ -39,8 +39,8 @@ impl Floats {
         setting.limit(local.bank.units(), account).ok()
     }
 
-    /// Lends what the `short` division of an order lacks to the last payer that has an overdraft. `repaid` returns how
-    /// much of its debts at this site a payer has repaid by then.
+    /// Lends the amount that the `short` division of an order lacks. The borrower is the last payer that has an
+    /// overdraft. `repaid` returns how much of its debts at this site a payer has repaid by then.
     pub(in crate::ledger::node::home) fn overdraw(
         &self,
         local: &LocalBank,

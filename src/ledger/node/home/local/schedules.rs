@@ -23,7 +23,8 @@ impl LocalBank {
         }
     }
 
-    /// Like [`Self::expires_ms`], for a payee. Money for a replaced account also has the end of its last successor.
+    /// Like [`Self::expires_ms`], for a payee. For a replaced account, returns the earlier of its own date and that of
+    /// its last successor.
     pub(in crate::ledger::node::home) fn payee_expires_ms(&self, part: AccountId) -> Option<u64> {
         let of_successor = successors::last_successor(self, part).and_then(|new| self.expires_ms(new));
         self.expires_ms(part).into_iter().chain(of_successor).min()

@@ -127,8 +127,8 @@ impl Judge<'_> {
         passes
     }
 
-    /// Returns true if another part of the payer may have a debt, or a card that it has replaced. Its own part repays
-    /// before anything is decided (A6).
+    /// Returns true if the payer may owe money through another of its parts, or through a card that it has replaced.
+    /// The paying part itself repays its debts before anything is decided (A6).
     #[inline]
     fn may_owe_elsewhere(&self, request: &Request, accounts: TransferAccounts) -> bool {
         // Only a block marks a part as shared.

@@ -1,4 +1,4 @@
-//! Keeps a replacement from changing the life of a card's money (C9, C10). Changes nothing.
+//! Keeps a replacement from changing when a card's money expires (C9, C10). Changes nothing.
 //!
 //! For example, a lost card is valid for three more years, or for two more days, and the rule gives new cards two months.
 //! The site that decides the replacement then gives the old date to the new card, the *successor*.

@@ -89,8 +89,8 @@ impl ForwardQueue {
         }
     }
 
-    /// Drops the renewals of a block that a change of the date in the log overrules, because that is settled later. The
-    /// date that an unsettled replacement has written overrules none.
+    /// Drops the renewals of a block if the log has changed the successor's date, because that change is settled later
+    /// and so wins. A date that an unsettled replacement has written drops no renewal.
     pub(in crate::ledger::node::home) fn drop_overruled_renewals(&mut self, local: &LocalBank) {
         let is_redated = |new: AccountId| {
             let events =

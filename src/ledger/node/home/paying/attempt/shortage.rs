@@ -15,7 +15,7 @@ use crate::ledger::node::home::paying::rules::Judge;
 use crate::ledger::refusal::Refusal;
 use crate::types::{AccountId, NodeId};
 
-/// The prospect of an order that other sites will send money.
+/// Whether other sites may still send money for an order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Situation {
     /// Money may still come, so the order waits.
