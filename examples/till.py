@@ -136,7 +136,7 @@ def print_receipt(result: Answer) -> None:
         if card.customer or (card.customer is None and card.account.startswith("card")):
             change = -card.amount if card.side == "from" else card.amount
             valid = f", valid through {card.valid_through}" if card.valid_through else ""
-            debt = f", owes {card.owed}" if card.owed and not card.available else ""
+            debt = f", owes {card.owed}" if card.owed else ""
             print(f"{card.account}: {change:+}, has {'about ' if card.incomplete else ''}{card.available}{debt}{valid}")
 
 

@@ -406,11 +406,9 @@ pub(crate) fn rest_text(outcome: &json::OutcomeJson) -> String {
 pub(crate) fn receipt_lines(outcome: &json::OutcomeJson) -> String {
     let mut lines = String::new();
     for row in outcome.split.accounts.iter().filter(|row| row.customer != Some(false)) {
-        // A debt that her funds cover is of no interest to the customer.
-        let owed = if row.available == Amount::ZERO { row.owed } else { None };
         let facts = [
             Some(format!("{} has {} available", row.account, Unit::of(row.account).show(row.available))),
-            owed.map(|owed| format!("and owes {}", Unit::of(row.account).show(owed))),
+            row.owed.map(|owed| format!("and owes {}", Unit::of(row.account).show(owed))),
             row.incomplete.then(|| "as far as this site knows".to_owned()),
             row.state.map(|state| state.name().to_owned()),
             row.replaced_by.map(|successor| format!("replaced by {successor}")),

@@ -6,7 +6,7 @@ export interface ReceiptAccount {
     side: 'from' | 'to';
     amount: bigint;
     available: bigint;
-    /** The debts, such as an overdraft, which `available` already allows for. Absent if there are none. */
+    /** The debts that the funds do not cover, such as an overdraft. Absent if there are none. */
     owed?: bigint;
     customer?: boolean;
     /** True if `available` is approximate, because a site of the account is unreachable. */

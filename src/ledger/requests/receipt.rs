@@ -7,7 +7,7 @@ use crate::ledger::entries::calendar::ZoneName;
 use crate::ledger::entries::details::Details;
 use crate::ledger::entries::encumbrances::HoldId;
 use crate::ledger::entries::entry::{AccountState, Action, Operation};
-use crate::types::{AccountId, Amount, TransferId, sum};
+use crate::types::{AccountId, Amount, TransferId};
 
 /// A payer or a payee of an order, as the deciding site knows it after its decision.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -25,7 +25,7 @@ pub struct ReceiptAccount {
     pub amount: Amount,
     /// See [`WholeBalance::available`].
     pub available: Amount,
-    /// The debts of the account and of the cards that it has replaced, which `available` already allows for.
+    /// The debts of the account and of the cards that it has replaced, as far as their funds do not cover them.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub owed: Amount,
     /// True if the deciding site has no link with another site, at which the account may have paid since.
@@ -56,7 +56,7 @@ impl ReceiptAccount {
             is_customer: None,
             amount: Amount::ZERO,
             available: balance.available(),
-            owed: sum(balance.earlier_parts.iter().map(|part| part.owed).chain([balance.owed])),
+            owed: balance.net_debt(),
             is_incomplete,
             state,
             is_expired,

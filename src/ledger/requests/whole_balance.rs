@@ -168,6 +168,11 @@ impl WholeBalance {
         total.saturating_sub(self.held).saturating_sub(self.owed).saturating_sub(self.inherited_debt())
     }
 
+    /// Returns the debts that the free money at all sites does not cover. This is the debt to show to a customer.
+    pub(crate) fn net_debt(&self) -> Amount {
+        sum([self.owed, self.inherited_debt()]).saturating_sub(self.total.saturating_sub(self.held))
+    }
+
     /// Returns the debts of replaced cards that their own free money does not cover.
     fn inherited_debt(&self) -> Amount {
         let free = sum(self.earlier_parts.iter().map(|part| part.amount.saturating_sub(part.held)));
@@ -371,6 +376,16 @@ mod tests {
             for whole in [home.with_answers(&[shop.clone()]), shop.with_answers(&[home.clone()])] {
                 assert_eq!((whole.total.units(), whole.owed.units(), whole.parts.len()), (20, 3, 2), "{height}");
             }
+        }
+    }
+
+    #[test]
+    fn a15_a_receipt_shows_only_the_debt_that_the_funds_do_not_cover() {
+        let mut balance = answer(0, 5, [3, 3], AccountState::Open);
+        for (held, owed, shown) in [(0, 5, 0), (0, 20, 0), (0, 23, 3), (20, 2, 2)] {
+            (balance.held, balance.owed) = (Amount::new(held), Amount::new(owed));
+            let row = crate::ledger::ReceiptAccount::new(&balance, true, false);
+            assert_eq!(row.owed, Amount::new(shown), "a card with 20 holds {held}, and owes {owed}");
         }
     }
 

@@ -130,7 +130,7 @@ pub(crate) struct ReceiptAccountJson {
     pub(crate) available: Amount,
     /// `available` as a text.
     available_text: Digits,
-    /// The debts of the account, such as its overdraft, which `available` already allows for. Absent if there are none.
+    /// The debts that the funds of the account do not cover, such as its overdraft. Absent if there are none.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) owed: Option<Amount>,
     /// `owed` as a text.

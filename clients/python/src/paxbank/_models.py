@@ -34,7 +34,7 @@ class ReceiptAccount(Model):
     amount: int
     available: int
     owed: int = 0
-    """The debts, such as an overdraft, which `available` already allows for."""
+    """The debts that the funds do not cover, such as an overdraft."""
     customer: bool | None = None
     incomplete: bool = False
     """True if `available` is approximate, because a site of the account is unreachable."""

@@ -100,7 +100,7 @@ export function balanceOn(outcome, card) {
  */
 export function debtOn(outcome, card) {
     const row = rowOf(outcome, card);
-    return row?.owed_text && row.available_text === '0' ? sum(row.owed_text, card) : '';
+    return row?.owed_text ? sum(row.owed_text, card) : '';
 }
 
 /**

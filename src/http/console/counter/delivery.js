@@ -167,7 +167,10 @@ export function* readCards(cards) {
     const rows = [];
     for (const card of cards) {
         const balance = yield* caught(call('balance', card));
-        if (!(balance instanceof Failed)) rows.push({ ...balance, incomplete: isApproximate(balance) });
+        if (balance instanceof Failed) continue;
+
+        const uncovered = BigInt(balance.owed_text ?? 0) + BigInt(balance.held_text ?? 0) - BigInt(balance.total_text);
+        rows.push({ ...balance, owed_text: uncovered > 0n ? String(uncovered) : undefined, incomplete: isApproximate(balance) });
     }
     return rows;
 }

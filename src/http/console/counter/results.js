@@ -225,7 +225,7 @@ function passedOver({ body }, approval, { prefixes }) {
  * @type {(approval: Outcome, cards: string[], setup: Counter.Setup) => string[]}
  */
 function debtsAfter(approval, cards, { prefixes }) {
-    // A blocked card has a more urgent warning, and nothing available even if its funds cover the debt.
+    // A blocked card has a more urgent warning.
     if (conditionOf(approval, cards, prefixes)) return [];
 
     return cards.flatMap((card) => {
