@@ -104,6 +104,8 @@ pub struct AccountSheet {
     pub(crate) schedules: Vec<ScheduleCells>,
     /// The sums of the balances, by the name of their unit.
     pub(crate) totals: BTreeMap<String, (Unit, Amount)>,
+    /// The balances that [`Self::take_balances`] has removed from these sums.
+    taken: Vec<(AccountId, Amount)>,
     pub(crate) columns: ColumnUses,
     pub(crate) left_out: LeftOutColumns,
     /// Empty until [`Self::withhold_inactive`] has judged the rows.
@@ -234,6 +236,8 @@ impl AccountSheet {
                 taken.push((*account, std::mem::take(balance)));
             }
         }
+
+        self.taken.extend(&taken);
         taken
     }
 

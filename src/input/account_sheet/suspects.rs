@@ -64,7 +64,11 @@ impl AccountSheet {
     fn totals_text(&self, suspects: &[SuspectedSum]) -> Option<String> {
         let (first, others) = suspects.split_first()?;
         let (account, _) = first.reading?;
-        let (unit, total) = *self.totals.get(Unit::of(account).name())?;
+        let (unit, loaded) = *self.totals.get(Unit::of(account).name())?;
+
+        // `--expect-total` also counts the cards that get no money.
+        let taken = self.taken.iter().filter(|(other, _)| Unit::of(*other) == unit);
+        let total = sum(taken.map(|(_, balance)| *balance).chain([loaded]));
         let readings = suspects.iter().filter_map(|row| row.reading).filter(|(other, _)| Unit::of(*other) == unit);
         let rest = total.saturating_sub(sum(readings.map(|(_, balance)| balance)));
 

@@ -398,3 +398,15 @@ fn a_row_gets_money_only_if_its_state_is_good_whatever_other_columns_say() {
         assert_eq!(table.inactive.accounts().count(), expected.iter().filter(|balance| **balance == 0).count());
     }
 }
+
+#[test]
+fn the_totals_beside_a_possible_sum_count_the_dead_cards() {
+    let mut table = read("card,amount,status\n7001@A,10,active\n7002@A,20,blocked\n7003@A,30,blocked\n").unwrap();
+    table.withhold_inactive(0, None, |_| false).unwrap();
+
+    let warnings: Vec<_> = table.warnings().collect();
+    assert!(
+        warnings.iter().any(|text| text.contains("The total is 60 with") && text.contains("30 without it")),
+        "{warnings:?}"
+    );
+}
