@@ -89,6 +89,40 @@ async fn a_sweep_takes_what_is_reachable_and_a_retry_fails_only_for_older_money(
 }
 
 #[tokio::test]
+async fn a_retry_follows_the_missed_money_to_a_replacement_card() {
+    let bank = bank().await;
+    let hold = succeeds(&bank, "hold old@A sales@A 7").await;
+    let run = run_of(&bank, "old@A,sales@A");
+    assert_eq!(column(&succeeds(&bank, &run).await, "amount"), json!([43]));
+
+    succeeds(&bank, &format!("release {}", hold["id"].as_str().unwrap())).await;
+    succeeds(&bank, "replace old@A new@B").await;
+    succeeds(&bank, "transfer bob@A old@A 3 --wait settled").await;
+    until_totals(&bank, &[("new@B", 10)]).await;
+    bank.settled().await;
+    assert_eq!(column(&ends(&bank, 1, &run).await, "balance"), json!([7]));
+
+    succeeds(&bank, "transfer new@B sales@B --all --wait settled").await;
+    assert_eq!(succeeds(&bank, &run).await["paid_before"], 1);
+}
+
+#[tokio::test]
+async fn a_retry_counts_the_money_that_a_replaced_card_forwards_after_the_pay_out() {
+    let bank = bank().await;
+    let hold = succeeds(&bank, "hold old@A sales@A 7").await;
+    succeeds(&bank, "replace old@A new@B").await;
+    let run = run_of(&bank, "new@B,sales@B");
+    assert_eq!(column(&succeeds(&bank, &run).await, "amount"), json!([43]));
+    bank.settled().await;
+
+    succeeds(&bank, &format!("release {}", hold["id"].as_str().unwrap())).await;
+    succeeds(&bank, "transfer bob@A new@B 3 --wait settled").await;
+    until_totals(&bank, &[("new@B", 10)]).await;
+    bank.settled().await;
+    assert_eq!(column(&ends(&bank, 1, &run).await, "balance"), json!([7]));
+}
+
+#[tokio::test]
 async fn l18_a_list_of_payers_keeps_the_money_for_a_debt_that_one_of_them_cannot_cover() {
     let bank = bank().await;
     set_line(&bank, false).await;

@@ -18,9 +18,9 @@ use super::slice::{Homes, Slice};
 use super::stretches::site_of;
 use crate::cli::commands::shared::debt_advice;
 use crate::client::{ClientError, DebtMark, FromNode, PayerBalance, ReadLevel, Receipt};
-use crate::ledger::{Details, PartBalance, Price, WholeBalance};
+use crate::ledger::{PartBalance, Price, WholeBalance};
 use crate::types::{AccountId, Amount, Height, NodeId, sum};
-use crate::wire::client::FailureCode;
+use crate::wire::client::{AccountsQuery, FailureCode};
 
 /// The most settlements to wait for while reachable sites forward the money of a replaced card to a payer.
 const FORWARDING_SETTLEMENTS_MAX: usize = 4;
@@ -193,7 +193,7 @@ impl Homes {
                 Ok(FromNode { told: balance, .. }) => {
                     let all_cards = balance.clone().with_earlier_cards();
                     uncovered = sum([uncovered, all_cards.owed.saturating_sub(all_cards.total)]);
-                    self.older_funds(line, &balance).await
+                    self.older_funds_with_forwarded(line, &balance).await
                 }
                 Err(error) => Err(error),
             });
@@ -205,9 +205,31 @@ impl Homes {
         Some(PayerBalance::new(left.amount.saturating_sub(uncovered), is_incomplete))
     }
 
-    /// Returns the free funds that a payer had before the pay-out of a line, and still has. Later debits take the oldest
-    /// money first, so these are its funds less all later credits.
-    async fn older_funds(&self, line: &TransferLine, balance: &WholeBalance) -> Result<Amount, ClientError> {
+    /// Returns the older funds of a payer, including those that it has forwarded and that its successor still has (C2).
+    async fn older_funds_with_forwarded(
+        &self,
+        line: &TransferLine,
+        balance: &WholeBalance,
+    ) -> Result<Amount, ClientError> {
+        let forwarded_max = match balance.replaced_by {
+            Some(successor) => {
+                let of_successor = self.client.whole_balance(successor, ReadLevel::Local, self.within).await?.told;
+                self.older_funds(line, &of_successor, Amount::ZERO).await?
+            }
+            None if balance.has_hidden_successor => Amount::new(u64::MAX),
+            None => Amount::ZERO,
+        };
+        self.older_funds(line, balance, forwarded_max).await
+    }
+
+    /// Returns the free funds that an account had before the pay-out of a line, and still has. Later debits take the
+    /// oldest money first, so these are its funds less all later credits. Forwarded money counts up to `forwarded_max`.
+    async fn older_funds(
+        &self,
+        line: &TransferLine,
+        balance: &WholeBalance,
+        forwarded_max: Amount,
+    ) -> Result<Amount, ClientError> {
         let payer = balance.account;
         let earlier_funds = sum(balance.earlier_parts.iter().map(PartBalance::free));
         let earlier_debts = sum(balance.earlier_parts.iter().map(|part| part.owed));
@@ -218,17 +240,20 @@ impl Homes {
         let funds = if balance.is_expired { Amount::ZERO } else { balance.total.saturating_sub(reserved) };
 
         // The fast path: most payers are still empty.
-        if funds == Amount::ZERO {
+        let older_max = sum([funds, forwarded_max]);
+        if older_max == Amount::ZERO {
             return Ok(inherited);
         }
         let Some(paid) = self.look_up(line).await else { return Ok(sum([funds, inherited])) };
         let pay_out = paid.first();
+        let cards = self.lineage_of(line, balance).await?;
 
         // The statement is of one chain, so a sale that is made meanwhile is in both its sum and its entries, or neither.
         let mut statement = self.client.whole_statement(payer, pay_out.time_ms..u64::MAX, self.within).await?;
         let mut older = statement.head.told.settled.unwrap_or_default().saturating_sub(reserved);
         let mut is_settled = pay_out.height > Height(0);
-        while older > Amount::ZERO
+        let has_forwarded = forwarded_max > Amount::ZERO;
+        while (older > Amount::ZERO || has_forwarded)
             && let Some(entry) = statement.next().await?
         {
             if entry.id == Some(pay_out.id) {
@@ -237,14 +262,28 @@ impl Homes {
             }
 
             // An advance is a debt, and money from a replaced card keeps its age, so neither counts as a new credit.
-            let is_new = |details: &Details| details.debt != Some(DebtMark::Advance) && !details.replaces_payer();
-            if entry.details.as_ref().is_none_or(is_new) {
+            let is_advance = entry.details.as_ref().is_some_and(|details| details.debt == Some(DebtMark::Advance));
+            let is_between_cards = entry.other.is_some_and(|other| cards.contains(&other.whole()));
+            if !is_advance && !is_between_cards {
                 older = older.saturating_sub(entry.credit);
+            }
+            if has_forwarded && is_between_cards {
+                older = sum([older, entry.debit]);
             }
         }
 
         let unsettled = if is_settled { Amount::ZERO } else { paid.amount_of(payer) };
-        Ok(sum([older.saturating_sub(unsettled).min(funds), inherited]))
+        Ok(sum([older.saturating_sub(unsettled).min(older_max), inherited]))
+    }
+
+    /// Returns an account, its last successor and that card's predecessors, because statements do not mark forwarded money.
+    async fn lineage_of(&self, line: &TransferLine, balance: &WholeBalance) -> Result<Vec<AccountId>, ClientError> {
+        let last = balance.replaced_by.unwrap_or(balance.account);
+        let query = AccountsQuery { replaced_by: vec![last], ..AccountsQuery::default() };
+        let site = serving_site(&self.client, site_of(line));
+
+        let replaced = self.client.replaced_cards(Some(site), query, self.within).await?;
+        Ok(replaced.iter().map(|card| card.old).chain([balance.account, last]).collect())
     }
 }
 
