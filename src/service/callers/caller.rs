@@ -67,6 +67,14 @@ impl Reads {
         self.is_granted(|grants, facts| grants.may_read_in(facts, account))
     }
 
+    /// Returns true if the client may learn which cards an account has replaced (C15).
+    ///
+    /// A client that may pay needs this for its retries. Its orders reveal it anyway, because only the successor of a
+    /// payee makes a repeated reference a retry instead of a conflict.
+    pub(in crate::service) fn may_learn_predecessors(&self, account: AccountId) -> bool {
+        self.is_granted(|grants, facts| !grants.debit.is_empty() || grants.may_read_in(facts, account))
+    }
+
     /// Returns the only site that takes the orders of the client.
     pub(in crate::service) fn bound_to(&self) -> Option<NodeId> {
         let Self::Some(credentials, name, _) = self else { return None };

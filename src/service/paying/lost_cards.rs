@@ -318,9 +318,13 @@ impl Service {
 impl Answerer {
     /// Returns the cards whose place these accounts have taken. A replaced account is also listed in its own place, because
     /// its successor is secret (C15).
-    pub(in crate::service) async fn replaced_cards(&self, accounts: &[AccountId]) -> Result<ReplyBody, Failure> {
+    pub(in crate::service) async fn replaced_cards(
+        &self,
+        accounts: &[AccountId],
+        reads: &Reads,
+    ) -> Result<ReplyBody, Failure> {
         let mut replaced = Vec::new();
-        for &card in accounts.iter().take(LIST_PAGE_MAX) {
+        for &card in accounts.iter().take(LIST_PAGE_MAX).filter(|card| reads.may_learn_predecessors(**card)) {
             let lineage = self.service.whole_lineage(card).await?;
             for &Predecessor { old, .. } in &lineage {
                 let steps = self.service.blank_successors(&self.statements, old, &lineage).await?;

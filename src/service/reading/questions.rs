@@ -159,7 +159,9 @@ impl Answerer {
             CallBody::Refer { reference, options } => self.referred(&reference, options, reads).await,
             CallBody::Unrefunded { payments } => self.unrefunded(&payments, reads).await,
             CallBody::Accounts(AccountsQuery { run_row: Some(row), .. }) => self.paid_successors(&row, reads).await,
-            CallBody::Accounts(query) if !query.replaced_by.is_empty() => self.replaced_cards(&query.replaced_by).await,
+            CallBody::Accounts(query) if !query.replaced_by.is_empty() => {
+                self.replaced_cards(&query.replaced_by, reads).await
+            }
             CallBody::Accounts(query) => self.accounts(query, reads.clone()).await,
             CallBody::Payments(query) => self.payments(query, reads.clone()).await,
             CallBody::Report(call) => self.report(call, reads).await,

@@ -37,3 +37,15 @@ fn an_old_client_gets_only_details_that_it_knows_and_an_unknown_client_no_holds(
     Reads::Nothing.filter_response(&mut response, CLIENT_PROTOCOL_NEWEST);
     assert_eq!(response, ReplyBody::Holds(Vec::new()));
 }
+
+#[test]
+fn c15_only_a_client_that_may_pay_learns_the_predecessors_of_a_card_that_it_may_not_read() {
+    let cards = ["card-1@A", "card-2@A"].map(|name| name.parse::<AccountId>().unwrap());
+    let reader = Grants { read: vec!["card-1@A".parse().unwrap()], ..Grants::default() };
+    let payroll = Grants { debit: vec!["wages@A".parse().unwrap()], ..Grants::default() };
+
+    for (grants, expected) in [(reader, [true, false]), (payroll, [true, true])] {
+        let reads = Reads::Simulated(Arc::new(grants), BankFacts::default());
+        assert_eq!(cards.map(|card| reads.may_learn_predecessors(card)), expected);
+    }
+}
