@@ -123,6 +123,10 @@ async fn voters_restart_without_a_section(seed: u64) {
         bank.0.node(voter).unwrap().use_site_limits([].into());
     }
 
+    // As on a TCP connection, no ALLOWANCE overtakes the HELLO of its sender.
+    bank.0.set(Set::NetworkQuality(NetworkQuality { delay_max: Duration::ZERO, ..NetworkQuality::CALM })).await;
+    bank.0.set(Set::DelayMin(Duration::from_millis(3))).await;
+
     for voter in voters {
         sleep(Duration::from_millis(bank.0.entropy.below(10_000))).await;
         bank.0.kill(voter).await;
