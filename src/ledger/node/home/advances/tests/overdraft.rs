@@ -1,8 +1,8 @@
 //! Tests of overdrafts (A15). Site A lends up to 20, and cards may owe 10.
 
 use super::*;
-use crate::ledger::Price;
 use crate::ledger::node::home::tests::sites::outcomes;
+use crate::ledger::{Order, Price, RepetitionFacts};
 
 /// An empty card.
 const EMPTY: &str = "card-0@A";
@@ -128,6 +128,19 @@ fn a15_a_plain_transfer_overdraws_if_its_client_may_borrow() {
         let mut site = site().connected();
         let request = site.request(EMPTY, "shop@A", 5);
         drop(site.home.submit_borrowing([(ticket(0), request, Deadline::NEVER)], &|_| may_borrow));
+        assert_eq!(outcomes(&site.collect_from_all()), [outcome]);
+    }
+}
+
+#[test]
+fn a15_a_repeated_payment_overdraws_unless_it_was_a_refill() {
+    for (is_refill, outcome) in [(false, "approved"), (true, "insufficient_funds")] {
+        let mut site = site().connected();
+        let mut payment = site.sale(EMPTY, 5);
+        payment.manner.is_alone = false;
+
+        let lost = Order::Legs { legs: vec![payment], together: false };
+        drop(site.home.execute(1, &lost.repeated(0, RepetitionFacts { is_refill, is_own: false })));
         assert_eq!(outcomes(&site.collect_from_all()), [outcome]);
     }
 }

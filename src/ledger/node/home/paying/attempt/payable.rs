@@ -81,7 +81,24 @@ impl Judge<'_> {
         if divided.missing.is_some() {
             return None;
         }
-        self.floats.overdraw(self.local, &divided.bills, &divided.here, |_| Amount::ZERO)
+        self.lend_overdraft(&divided.bills, &divided.here, |_| Amount::ZERO)
+    }
+
+    /// Lends the amount that the `short` division of an order lacks. `repaid` returns how much of its debts at this site
+    /// a payer has repaid by then.
+    fn lend_overdraft(
+        &self,
+        bills: &[Bill<'_>],
+        short: &Division,
+        repaid: impl FnOnce(AccountId) -> Amount,
+    ) -> Option<Funding> {
+        // A lost refill is repeated as a payment of a fixed amount, but refills never overdraw (R19).
+        let request = bills.first()?.leg.payment.request;
+        if self.ids.repetitions.is_refill(request.from, request.id) {
+            return None;
+        }
+
+        self.floats.overdraw(self.local, bills, short, repaid)
     }
 
     /// Returns true if an order passes with a division by the funds of all but the `silent` sites, if need be with an
@@ -94,8 +111,7 @@ impl Judge<'_> {
         // An overdraft only replaces a refusal, so it must not delay an order that funds at silent sites would back.
         let repaid = |payer| self.funds_after_fetching(bills, payer, silent).repaid;
         let is_backed = || self.lend_now(bills).is_some_and(|funding| funding.division.short.is_none());
-        self.floats.overdraw(self.local, bills, division, repaid).is_some()
-            && !(bills[0].leg.manner.is_alone && is_backed())
+        self.lend_overdraft(bills, division, repaid).is_some() && !(bills[0].leg.manner.is_alone && is_backed())
     }
 
     /// Lends what the payers of an order will lack when all sites but the `silent` ones have sent their funds.
