@@ -40,12 +40,14 @@ impl Floats {
     }
 
     /// Lends the amount that the `short` division of an order lacks. The borrower is the last payer that has an
-    /// overdraft. `repaid` returns how much of its debts at this site a payer has repaid by then.
+    /// overdraft. `repaid` returns how much of its debts at this site a payer has repaid by then. `is_repeated` is
+    /// true if a lost store has approved the order.
     pub(in crate::ledger::node::home) fn overdraw(
         &self,
         local: &LocalBank,
         bills: &[Bill<'_>],
         short: &Division,
+        is_repeated: bool,
         repaid: impl FnOnce(AccountId) -> Amount,
     ) -> Option<Funding> {
         let payers = bills.first()?.shares.iter().map(|share| share.request.from);
@@ -60,10 +62,13 @@ impl Floats {
             return None;
         }
 
+        // An approval of a lost store was final, and its site may not have known the debts at other sites (R19).
+        let debts = if is_repeated { debts_at_site(local, payer) } else { debts_of_lineage(local, payer) };
+
         let request = bill.leg.payment.request;
         let loan = request.amount.saturating_sub(short.total(0));
         let repaid = repaid(payer);
-        let unused = overdraft.saturating_sub(debts_of_lineage(local, payer).saturating_sub(repaid));
+        let unused = overdraft.saturating_sub(debts.saturating_sub(repaid));
         let most = unused.min(room_within_limit(local, payer, lender, repaid)).min(spare_funds(local, lender));
 
         let advance = Advance { payment: request.id, float: lender.float, payer, amount: loan };
@@ -110,6 +115,13 @@ impl Floats {
 fn debts_of_lineage(local: &LocalBank, part: AccountId) -> Amount {
     let lineage = CardLineage::of(local, local.bank.whole_of(part));
     sum(lineage.cards().flat_map(|card| local.usable_parts(card)).map(|(part, _)| local.owed_by(part)))
+}
+
+/// Like [`debts_of_lineage`], but only at the site of this part.
+fn debts_at_site(local: &LocalBank, part: AccountId) -> Amount {
+    let lineage = CardLineage::of(local, local.bank.whole_of(part));
+    let parts = lineage.cards().flat_map(|card| local.usable_parts(card)).map(|(other, _)| other);
+    sum(parts.filter(|other| other.home() == part.home()).map(|other| local.owed_by(other)))
 }
 
 /// Returns the money of a float that overdrafts may use.

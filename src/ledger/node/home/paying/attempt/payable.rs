@@ -84,8 +84,8 @@ impl Judge<'_> {
         self.lend_overdraft(&divided.bills, &divided.here, |_| Amount::ZERO)
     }
 
-    /// Lends the amount that the `short` division of an order lacks. `repaid` returns how much of its debts at this site
-    /// a payer has repaid by then.
+    /// Lends the amount that the `short` division of an order lacks. `repaid` returns how much of its debts at this
+    /// site a payer has repaid by then.
     fn lend_overdraft(
         &self,
         bills: &[Bill<'_>],
@@ -98,7 +98,8 @@ impl Judge<'_> {
             return None;
         }
 
-        self.floats.overdraw(self.local, bills, short, repaid)
+        let is_repeated = self.ids.repetitions.repeated_ms(request.from, request.id).is_some();
+        self.floats.overdraw(self.local, bills, short, is_repeated, repaid)
     }
 
     /// Returns true if an order passes with a division by the funds of all but the `silent` sites, if need be with an

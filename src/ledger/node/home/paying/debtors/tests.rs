@@ -144,6 +144,26 @@ fn a12_debts_stop_no_charge_no_move_and_no_repeated_approval() {
 }
 
 #[test]
+fn a15_a_repeated_approval_overdraws_whatever_is_owed_at_other_sites() {
+    run(25, |sites| {
+        let home = sites.at("A");
+        home.set_floats(vec![Float::new(account("bob@A"), Amount::new(8))]);
+        home.set_overdrafts(vec!["ann@A=5".parse().unwrap()]);
+
+        // The first sale takes her 15 and the whole overdraft.
+        for (id, amount, expected) in [(3, 20, "approved"), (4, 1, "insufficient_funds")] {
+            let mut lost = sale(id, ANN, amount);
+            lost.allowance.may_borrow = true;
+            let order = Order::Legs { legs: vec![lost], together: false }.repeated(0, RepetitionFacts::default());
+
+            let mut effects = home.execute(1, &order);
+            effects.extend(home.collection_done(u64::MAX - 1, Some(&[].into())));
+            assert_eq!(outcomes(&effects), [expected]);
+        }
+    });
+}
+
+#[test]
 fn a12_two_sites_that_know_of_a_debt_can_each_count_on_the_funds_of_the_other() {
     run(15, |sites| {
         assert_eq!(decide(sites.at("C"), &[transfer(3, "cash@C", "ann..A@C", 15)]), ["approved"]);
