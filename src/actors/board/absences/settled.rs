@@ -100,8 +100,8 @@ impl Absences {
         Some(own_ms.min(sites_ms))
     }
 
-    /// Returns a lower bound for the clock of another shop at `moment`, if this node is a shop. Shops do not receive
-    /// each other's clock readings, but all connected shops follow the time of the voters (D7).
+    /// Returns a lower bound for the clock at `moment` of a shop from which this node gets no readings. All connected
+    /// shops follow the time of the voters (D7).
     fn other_shops_clock_ms(&self, me: NodeId, voters: &BTreeSet<NodeId>, moment: Instant) -> Option<u64> {
         let earliest_ms = voters.iter().filter_map(|voter| self.earlier_clock_ms(me, *voter, moment)).min()?;
         Some(earliest_ms.saturating_sub(JITTER_MS))
@@ -205,7 +205,9 @@ impl Handler<LogsSettled> for Board {
 
         self.change_absences(|absences| {
             for site in sites.difference(&collected.not_heard) {
-                let clock_ms = match is_shop(&me) && is_shop(site) && *site != me {
+                // Shops do not receive each other's readings, and no node accepts those of a limited site (T2).
+                let has_no_readings = is_shop(&me) || !absences.clocks.contains_key(site);
+                let clock_ms = match has_no_readings && is_shop(site) && *site != me {
                     true => absences.other_shops_clock_ms(me, &voters, requested),
                     false => absences.earlier_clock_ms(me, *site, requested),
                 };

@@ -78,3 +78,13 @@ async fn b8_a_returning_shop_sells_after_a_restart_while_its_entries_wait() {
     office.run("north", SHOP).await;
     office.until("paxbank transfer north A 10 --reference after --deadline 3s").await;
 }
+
+#[tokio::test]
+async fn v11_a_period_that_has_ended_is_complete_while_a_limited_site_is_connected() {
+    let office = Office::start().await;
+    office.ok("till transfer card-1@A sales@north 5 --wait settled").await;
+
+    // The period must end after the shop's admission, which gives it a first mark.
+    office.ok("sleep 1; date -u +%FT%TZ > end").await;
+    office.until("paxbank report --from 2020-01-01 --to $(cat end)").await;
+}
