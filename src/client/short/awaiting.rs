@@ -53,7 +53,9 @@ impl Client {
                 let within_ms = millis(left);
                 let read = CallBody::WholeBalance { account, read: ReadLevel::Fresh, seen: Height(0), within_ms };
                 drop(self.try_once(site, delivery.until, read).await);
-                if self.knows_sale(site, sale, delivery.left() / 2).await? {
+
+                // The answers of a limited site lose the sales of other sites (T4), so it judges the refund by itself.
+                if !self.directory.believes(site) || self.knows_sale(site, sale, delivery.left() / 2).await? {
                     break;
                 }
             }

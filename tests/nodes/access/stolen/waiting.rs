@@ -88,3 +88,10 @@ async fn v11_a_period_that_has_ended_is_complete_while_a_limited_site_is_connect
     office.ok("sleep 1; date -u +%FT%TZ > end").await;
     office.until("paxbank report --from 2020-01-01 --to $(cat end)").await;
 }
+
+#[tokio::test]
+async fn q3_head_office_refunds_a_sale_that_a_voter_has_paid_to_a_limited_site() {
+    let office = Office::start().await;
+    office.ok("paxbank transfer card-1@A sales@north 5 --reference web-1").await;
+    office.ok("paxbank refund web-1 --reference back-1 --deadline 30s").await;
+}
