@@ -13,7 +13,7 @@ use futures_util::stream::iter;
 use super::checked_leg::CheckedLeg;
 use crate::client::attempt::GRACE;
 use crate::client::error::NodeError;
-use crate::client::{Client, ClientError, Outcome, Payer, Receipt, Referred, Unknown, Why};
+use crate::client::{Client, ClientError, Outcome, Payer, ReadLevel, Receipt, Referred, Unknown, Why};
 use crate::ledger::PaymentPart;
 use crate::ledger::order_history::{OrderHistory, Reported};
 use crate::types::{Amount, NodeId, TransferId, sum};
@@ -131,6 +131,19 @@ impl Client {
         leg.can_be_refunded() && payer_site != payee_home
     }
 
+    /// Returns true if the payee's home is a limited site, whose answers lose the payments of other sites (T4). The
+    /// client may learn that only from its first answer.
+    fn has_limited_payee(&self, leg: &CheckedLeg) -> bool {
+        self.is_refunded_elsewhere(leg) && !self.directory.believes(self.directory.serving_node(leg.to.home()))
+    }
+
+    /// Makes the deciding site collect all logs. Returns true if it then has the refunds of the payee's home.
+    async fn settle_refunds(&self, leg: &CheckedLeg) -> bool {
+        let [site, payee_home] = [leg.from, leg.to].map(|part| self.directory.serving_node(part.home()));
+        let balance = Box::pin(self.balance_at_site(site, leg.from.whole(), ReadLevel::Fresh, WITHIN)).await;
+        balance.is_some_and(|balance| !balance.not_heard.contains(&payee_home))
+    }
+
     fn needs_search(&self, leg: &CheckedLeg, receipt: &Receipt) -> bool {
         let details = &leg.details;
         if !details.reference_kind.is_payment() || details.begins_hold() {
@@ -228,7 +241,7 @@ impl Client {
     /// Looks up the refunds of an earlier payment that has no reference, or that the search by reference has missed.
     async fn add_refunds_by_id(&self, leg: &CheckedLeg, receipt: &mut Receipt) -> Result<(), ClientError> {
         let CheckedLeg { from, to, .. } = *leg;
-        let asks_payee = !self.attempt.is_unresponsive(to.home());
+        let mut asks_payee = !self.attempt.is_unresponsive(to.home());
         let is_needed = receipt.lacks_refunds || receipt.kept_may_be_outdated && asks_payee;
         if !is_needed {
             return Ok(());
@@ -237,7 +250,13 @@ impl Client {
 
         let payer = Payer::Account(receipt.parts.first().map_or(from, |part| part.from).whole());
         let site = if asks_payee { to.home() } else { from.home() };
-        let findings = match self.search_id_at(Some(site), id, payer, WITHIN).await {
+        let mut search = self.search_id_at(Some(site), id, payer, WITHIN).await;
+        if asks_payee && search.is_ok() && self.has_limited_payee(leg) {
+            asks_payee = self.settle_refunds(leg).await;
+            search = self.search_id_at(Some(from.home()), id, payer, WITHIN).await;
+        }
+
+        let findings = match search {
             Ok(findings) => findings,
             Err(error @ ClientError::Late(_)) if receipt.lacks_refunds && !leg.is_refund() => {
                 *receipt = maybe_refunded(leg, &error);
@@ -315,7 +334,7 @@ impl Client {
             && let Ok(heard) = self.referred_from(Some(payee_home), reference, leg.payers(), WITHIN).await
             && heard.node == payee_home
         {
-            at_payee.has_heard_payee = true;
+            at_payee.has_heard_payee = !self.has_limited_payee(leg) || self.settle_refunds(leg).await;
             if heard.told.iter().any(|paid| Some(paid.id) == id) {
                 at_payee.entries = heard.told;
                 if leg.other_refunding_site().is_none() {

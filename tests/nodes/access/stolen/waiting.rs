@@ -95,3 +95,16 @@ async fn q3_head_office_refunds_a_sale_that_a_voter_has_paid_to_a_limited_site()
     office.ok("paxbank transfer card-1@A sales@north 5 --reference web-1").await;
     office.ok("paxbank refund web-1 --reference back-1 --deadline 30s").await;
 }
+
+#[tokio::test]
+async fn t4_a_retry_at_head_office_reports_the_refund_of_a_limited_site() {
+    let office = Office::start().await;
+    let sale = "paxbank transfer card-1@A sales@north 5 --output json";
+
+    for (reference, id) in [("--reference web-1", ""), ("", "--id $(cat id)")] {
+        office.ok(&format!("{sale} {reference} --wait settled | jq -r .id > id")).await;
+        office.ok("paxbank refund $(cat id) 2 --reference back-$(cat id) --deadline 30s").await;
+        office.until(&format!("{sale} {reference} {id} > retry; jq -e '.kept_may_be_outdated != true' retry")).await;
+        office.ok("jq -e '.kept == 3' retry").await;
+    }
+}
