@@ -120,7 +120,7 @@ impl Liar {
                 last_seq: Seq(0),
                 daily_percent: u8::MAX,
                 backlogs,
-                without_section: [].into(),
+                limited: [].into(),
             }),
         ]
     }

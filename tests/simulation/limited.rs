@@ -119,8 +119,12 @@ async fn voters_restart_without_a_section(seed: u64) {
     let mut bank = limited_chain(&[north], 0, seed).await;
     bank.0.kill(north).await;
     bank.0.record.borrow_mut().limited.clear();
-    for voter in voters {
-        bank.0.node(voter).unwrap().use_site_limits([].into());
+
+    // With an odd seed, each voter keeps the section until it restarts.
+    if seed.is_multiple_of(2) {
+        for voter in voters {
+            bank.0.node(voter).unwrap().use_site_limits([].into());
+        }
     }
 
     // As on a TCP connection, no ALLOWANCE overtakes the HELLO of its sender.

@@ -88,11 +88,10 @@ impl AllowanceNotices {
         self.notified = linked;
     }
 
-    /// Tells a peer that has just connected which limited members have no section in the access file (T8). This cannot
-    /// wait for a tick, because a node with a new disk would by then have forwarded the money of the cards that those
-    /// members have replaced.
+    /// Tells a peer that has just connected which members are limited (T8). This cannot wait for a tick, because a node with a
+    /// new disk would by then have forwarded the money of the cards that those members have replaced.
     pub(super) fn greet(&self, home: &Home, peer: NodeId) {
-        if !home.allowance_notice(peer).without_section.is_empty() && home.peers_to_notify().contains(&peer) {
+        if !home.allowance_notice(peer).limited.is_empty() {
             self.send_allowance(home, peer);
         }
     }

@@ -127,7 +127,7 @@ pub struct AllowanceNotice {
     /// All backlogs that the voter knows.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub backlogs: Backlogs,
-    /// The limited members that have no section in the voter's access file (T8).
+    /// The limited members (T8). A limited receiver gets only those that have no section in the voter's access file.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
-    pub without_section: BTreeSet<NodeId>,
+    pub limited: BTreeSet<NodeId>,
 }

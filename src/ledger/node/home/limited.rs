@@ -260,7 +260,7 @@ impl LimitedSites {
             last_seq,
             daily_percent,
             backlogs: self.backlogs.clone(),
-            without_section: self.without_section(local),
+            limited: self.limited_to_name(local, site),
         }
     }
 

@@ -39,6 +39,18 @@ impl LimitedSites {
         self.remembered.difference(&self.sections).copied().filter(|site| local.bank.has_node(*site)).collect()
     }
 
+    /// Returns the limited members that this node names to a peer. The peer's own access file may already lack a section
+    /// that this node still has. A limited peer follows no other shop's replacements, and so needs no full list.
+    pub(super) fn limited_to_name(&self, local: &LocalBank, peer: NodeId) -> BTreeSet<NodeId> {
+        if local.is_shop() {
+            BTreeSet::new()
+        } else if self.certified.contains(&peer) {
+            self.without_section(local)
+        } else {
+            self.remembered.iter().copied().filter(|site| local.bank.has_node(*site)).collect()
+        }
+    }
+
     fn update_listed(&mut self, local: &LocalBank) {
         let sites = self.sections.union(&self.remembered).copied();
         self.listed = Arc::new(sites.filter(|site| local.voters.is_shop(*site)).collect());

@@ -45,8 +45,8 @@ impl LimitedSites {
             budget.use_at_least(notice.daily_percent);
         }
         self.add_backlogs(local, links, &notice.backlogs);
-        if !notice.without_section.is_empty() {
-            self.remember(local, &notice.without_section);
+        if !notice.limited.is_empty() {
+            self.remember(local, &notice.limited);
         }
     }
 
