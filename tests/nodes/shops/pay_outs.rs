@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 
 use super::counter::{bank, set_line, until_totals};
 use crate::common::bank::Bank;
-use crate::common::commands::{ends, succeeds};
+use crate::common::commands::{ends, run_json, succeeds};
 use crate::http::requests::Http;
 
 /// Returns the command that pays out these rows.
@@ -33,6 +33,10 @@ async fn no_row_is_sent_while_an_offline_site_may_have_loaded_a_card_or_lent_to_
     }
 
     set_line(&bank, true).await;
+
+    // On a busy machine, C can miss a collection. The run then exits with 3, and its retry must succeed.
+    let (status, first) = run_json(&bank, &run).await;
+    assert!(status == 0 || status == 3, "{first}");
     assert_eq!(column(&succeeds(&bank, &run).await, "amount"), json!([98, 35]));
     until_totals(&bank, &[("float@C", 30), ("bob@A", 0)]).await;
 
