@@ -36,13 +36,15 @@ export function checkDiagrams({ title, steps }) {
     const words = steps.map(([, text]) => text).join(' ');
     const [, actor] = /\b(\w) (?:asks|proposes|must propose|has restarted|has learned)/.exec(words);
     const made = Number(/block (\d+) was made/.exec(title)?.[1]);
+    // A round that finds earlier votes overlaps with a rival, whose replay may already have shown a peer with the block.
+    const lead = Number(words.includes('earlier vote'));
 
     for (const [name, text, { nodes, links }] of steps) {
         const linkTo = (peer) => links[[actor, peer].sort().join(' ')];
         const talks = (peer) => assert.deepEqual([nodes[actor].up, nodes[peer].up, linkTo(peer)], [true, true, 'up']);
         const takePart = (peers) => namesIn(peers).forEach((peer) => {
             talks(peer);
-            assert.equal(nodes[peer].height, nodes[actor].height);
+            assert.ok([0, lead].includes(nodes[peer].height - nodes[actor].height), `${peer} has another height`);
         });
 
         const checks = [
@@ -74,7 +76,8 @@ export function checkDiagrams({ title, steps }) {
             if (first) assert.equal(nodes[actor].height, first - 1);
             for (const [, node, entries] of words.matchAll(/(\w) shows (\d+)/g)) assert.equal(nodes[node].log, Number(entries));
             for (const [node, { height }] of Object.entries(nodes)) {
-                if (made && !(name === 'COMMIT' && node === actor)) assert.ok(height < made, `${node} has the block too early`);
+                const limit = node === actor ? made : made + lead;
+                if (made && !(name === 'COMMIT' && node === actor)) assert.ok(height < limit, `${node} has the block too early`);
             }
         } catch (error) {
             error.message += `\nin the diagram of "${text}": ${JSON.stringify({ nodes, links })}`;
