@@ -206,7 +206,7 @@ struct ServerState {
 
 /// Adds the routes that the OpenAPI document describes. They are tried in this order, so sales come first.
 fn routes(config: &mut utoipa_actix_web::service_config::ServiceConfig<'_>) {
-    // Routes are tried in this order, and each one with a parameter costs a regular expression.
+    // Each route with a parameter costs a regular expression for the requests that pass it.
     let api = utoipa_actix_web::scope("/v1");
 
     // Payments and holds

@@ -127,7 +127,7 @@ async fn voters_restart_without_a_section(seed: u64) {
         }
     }
 
-    // As on a TCP connection, no ALLOWANCE overtakes the HELLO of its sender.
+    // Keep messages in order, as TCP does, so that no ALLOWANCE overtakes its sender's HELLO.
     bank.0.set(Set::NetworkQuality(NetworkQuality { delay_max: Duration::ZERO, ..NetworkQuality::CALM })).await;
     bank.0.set(Set::DelayMin(Duration::from_millis(3))).await;
 
