@@ -24,4 +24,4 @@ images:
   - name: paxbank
     newName: registry.example.com/paxbank
     # Pin a version. With a tag such as latest, any restart could upgrade a node.
-    newTag: 0.19.0
+    newTag: 0.20.0
