@@ -4,7 +4,7 @@
 //! - A command ends as [`Finished`], with a [`Report`] for people and programs, or as a [`CommandFailure`] with an exit
 //!   status
 //! - [`session`] runs prompts and scripts, and [`show_page`] the demo, also for the examples
-//! - `commands` has the commands for a running bank, and [`shell`] the language of prompts
+//! - `commands` has the commands for a running bank and for files, and [`shell`] the language of prompts
 //! - [`say`] and [`LogWriter`] write to stdout and stderr; [`RedisLogin`] has the flags for a Redis
 #![deny(clippy::print_stderr, clippy::print_stdout)]
 
@@ -16,7 +16,6 @@ mod config;
 mod consent;
 mod csv;
 mod demo;
-mod genesis;
 mod help;
 mod init;
 mod log;
@@ -85,7 +84,7 @@ enum CliCommand {
     Node(node::RunNode),
     Init(init::Init),
     Config(config::ShowConfig),
-    Genesis(genesis::MakeGenesis),
+    Genesis(commands::MakeGenesis),
     #[command(flatten)]
     Bank(commands::BankCommand),
     Certs(certs::Certificates),

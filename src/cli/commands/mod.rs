@@ -4,16 +4,18 @@
 //!
 //! - [`BankCommand::run`] runs a command, and [`converse`] a prompt or a script
 //! - [`NodesArgs`] has the flags that name the nodes, and [`KnownBy`] those for the client's identity
+//! - `files` has the commands that read a CSV file or spreadsheet, including [`MakeGenesis`], which needs no bank
 //! - [`check_export`] verifies an exported chain
 
 mod administration;
 mod changing;
 mod checking;
-mod history;
+mod files;
 mod money;
 mod reading;
 mod shared;
 mod shell;
+mod whole_chain;
 
 use std::io::BufRead;
 
@@ -24,20 +26,22 @@ pub(super) use shell::converse;
 
 pub(super) use self::administration::members::{MissingLosses, ShopLosses};
 use self::administration::{invite, members, upgrade};
-use self::changing::{expiry, open, schedule, state};
+use self::changing::{expiry, schedule, state};
 pub(super) use self::checking::restore::RestoredFile;
 use self::checking::{check_history, doctor, export, import, restore, verify};
-use self::history::archive;
-pub(super) use self::history::progress::ChainProgress;
-pub use self::money::run::simulated as simulated_run;
-pub(super) use self::money::run::{opened, repeat_approvals, shown};
-use self::money::{cancel, drain, hold, outcome, run, settle, short, supply, transfer, unit};
+pub(super) use self::files::genesis::MakeGenesis;
+pub(super) use self::files::run::repeat_approvals;
+pub use self::files::run::simulated as simulated_run;
+use self::files::{open, run};
+use self::money::{cancel, drain, hold, outcome, settle, short, supply, transfer, unit};
 use self::reading::{
     accounts, balance, chain, clearing, debts, find, follow, journal, log, payments, report, statement, status,
 };
 pub(super) use self::shared::flags::{DeadlineArgs, KnownBy, NodesArgs, WaitArg};
 pub(super) use self::shared::giving_up::set_typed_words;
 use self::shared::{sending, suggestions};
+use self::whole_chain::archive;
+pub(super) use self::whole_chain::progress::ChainProgress;
 use super::{CommandFailure, Finished, Output};
 use crate::client::{ClientError, OrderError};
 use crate::ledger::AccountState;

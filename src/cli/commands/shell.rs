@@ -7,8 +7,8 @@ use std::time::Duration;
 use clap::Args;
 use tokio::sync::Notify;
 
-use super::changing::open;
 use super::checking::verify;
+use super::files::open;
 use super::money::{outcome, settle, transfer};
 use super::reading::chain::BlocksToPrint;
 use super::reading::{balance, log, status};

@@ -14,7 +14,7 @@ use clap::{Args, Subcommand};
 use serde_json::json;
 use tokio::time::{sleep, timeout};
 
-use crate::cli::commands::history::lost_blocks::LostBlocks;
+use crate::cli::commands::whole_chain::lost_blocks::LostBlocks;
 use crate::cli::commands::{DeadlineArgs, NodesArgs};
 use crate::cli::consent::Consent;
 use crate::cli::signals::unless_interrupted;

@@ -1,6 +1,5 @@
-//! The commands that open and change accounts.
+//! The commands that change existing accounts.
 
 pub(super) mod expiry;
-pub(super) mod open;
 pub(super) mod schedule;
 pub(super) mod state;

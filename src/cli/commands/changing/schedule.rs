@@ -136,7 +136,7 @@ async fn last_day_of(client: &Client, account: AccountId, left: Duration) -> Opt
 }
 
 /// Returns the end for the last day or the time of an account, and its text. Without a `moment`, there is none.
-pub(super) async fn end_of(
+pub(in crate::cli::commands) async fn end_of(
     client: &Client,
     account: AccountId,
     moment: Option<&Moment>,
@@ -209,7 +209,7 @@ impl SetRefill {
 }
 
 /// Returns the date in `zone` of a time with its own zone or offset, if that is not the date which the user has written.
-pub(super) fn other_date(moment: &Moment, zone: &Zone) -> Option<String> {
+pub(in crate::cli::commands) fn other_date(moment: &Moment, zone: &Zone) -> Option<String> {
     let time = zone.text(zone.of(moment).0);
     time.split(' ').next().filter(|date| !moment.text.starts_with(date)).map(str::to_owned)
 }

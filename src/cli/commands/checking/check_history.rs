@@ -10,8 +10,8 @@ use clap::Args;
 use serde_json::{Value, json};
 
 use super::verify::VerifyError;
-use crate::cli::commands::history::archive::{ArchiveReader, VerifiedArchive};
-use crate::cli::commands::money::run::shown;
+use crate::cli::commands::files::source::shown;
+use crate::cli::commands::whole_chain::archive::{ArchiveReader, VerifiedArchive};
 use crate::cli::commands::{DeadlineArgs, NodesArgs};
 use crate::cli::{CommandFailure, Finished, Report};
 use crate::client::{Client, ClientError};

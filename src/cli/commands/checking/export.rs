@@ -12,11 +12,11 @@ use clap::Args;
 use serde_json::json;
 use tokio::time::{Instant, sleep};
 
-use crate::cli::commands::history::anchor::Anchor;
-use crate::cli::commands::history::feed::{ChainFollower, FollowError};
-use crate::cli::commands::history::progress::ChainProgress;
-use crate::cli::commands::history::ready::ReadyBank;
-use crate::cli::commands::history::unsettled::{ApprovalCounts, UnsettledCounts};
+use crate::cli::commands::whole_chain::anchor::Anchor;
+use crate::cli::commands::whole_chain::feed::{ChainFollower, FollowError};
+use crate::cli::commands::whole_chain::progress::ChainProgress;
+use crate::cli::commands::whole_chain::ready::ReadyBank;
+use crate::cli::commands::whole_chain::unsettled::{ApprovalCounts, UnsettledCounts};
 use crate::cli::commands::{DeadlineArgs, NodesArgs};
 use crate::cli::signals::{self, Signals};
 use crate::cli::{CommandFailure, Finished, Output, Printed, Report, conclude, remark};

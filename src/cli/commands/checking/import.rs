@@ -11,10 +11,10 @@ use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 
 use super::verify::VerifyError;
-use crate::cli::commands::history::anchor::Anchor;
-use crate::cli::commands::history::archive::{ArchiveReader, VerifiedArchive};
-use crate::cli::commands::history::forks::successor;
-use crate::cli::commands::money::run::shown;
+use crate::cli::commands::files::source::shown;
+use crate::cli::commands::whole_chain::anchor::Anchor;
+use crate::cli::commands::whole_chain::archive::{ArchiveReader, VerifiedArchive};
+use crate::cli::commands::whole_chain::forks::successor;
 use crate::cli::commands::{DeadlineArgs, NodesArgs};
 use crate::cli::{CommandFailure, Finished, Report};
 use crate::client::{Client, ClientError, ClientOptions};

@@ -10,9 +10,9 @@ use futures_util::future::join;
 use serde_json::json;
 
 use self::comparison::{Comparison, NodeChain, NodeResults};
-use crate::cli::commands::history::anchor::Anchor;
-use crate::cli::commands::history::unsettled::{ApprovalCounts, UnsettledCounts};
 use crate::cli::commands::shared::columns;
+use crate::cli::commands::whole_chain::anchor::Anchor;
+use crate::cli::commands::whole_chain::unsettled::{ApprovalCounts, UnsettledCounts};
 use crate::cli::commands::{DeadlineArgs, NodesArgs};
 use crate::cli::{CommandFailure, Finished, Report};
 use crate::client::{Client, ClientError, NodeError, StatusReport};

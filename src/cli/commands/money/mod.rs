@@ -4,7 +4,6 @@ pub(super) mod cancel;
 pub(super) mod drain;
 pub(super) mod hold;
 pub(super) mod outcome;
-pub(super) mod run;
 pub(super) mod settle;
 pub(super) mod short;
 pub(super) mod supply;

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use clap::Args;
 
-use crate::cli::commands::history::stored::{StoreArgs, read_failure};
 use crate::cli::commands::shared::listing::{ListFormat, Listing, report_gaps};
+use crate::cli::commands::whole_chain::stored::{StoreArgs, read_failure};
 use crate::cli::commands::{DeadlineArgs, NodesArgs};
 use crate::cli::{CommandFailure, Finished, Output};
 use crate::client::Client;

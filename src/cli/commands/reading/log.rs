@@ -5,9 +5,9 @@ use std::time::Duration;
 use clap::Args;
 use serde_json::{Value, json};
 
-use crate::cli::commands::history::stored::{StoreArgs, read_failure};
 use crate::cli::commands::shared::columns::Columns;
 use crate::cli::commands::shared::listing::{ListFormat, Listing};
+use crate::cli::commands::whole_chain::stored::{StoreArgs, read_failure};
 use crate::cli::commands::{DeadlineArgs, NodesArgs};
 use crate::cli::{CommandFailure, Finished, Output};
 use crate::client::Client;

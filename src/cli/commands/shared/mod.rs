@@ -8,6 +8,5 @@ pub(super) mod giving_up;
 pub(super) mod listing;
 pub(super) mod metadata;
 pub(super) mod quorum;
-pub(super) mod respelling;
 pub(super) mod sending;
 pub(super) mod suggestions;

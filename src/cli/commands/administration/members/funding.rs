@@ -10,7 +10,7 @@ use clap::{Args, FromArgMatches as _};
 use serde_json::Value;
 use tempfile::NamedTempFile;
 
-use crate::cli::commands::changing::open::OpenAccount;
+use crate::cli::commands::files::open::OpenAccount;
 use crate::cli::commands::shared::sending::{TypedAmount, parse_amount};
 use crate::cli::commands::{DeadlineArgs, NodesArgs};
 use crate::cli::{CommandFailure, Finished, Output};

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use super::Replace;
 use super::returning::bring_back;
-use crate::cli::commands::history::lost_blocks::LostBlocks;
+use crate::cli::commands::whole_chain::lost_blocks::LostBlocks;
 use crate::cli::consent::Consent;
 use crate::cli::{CommandFailure, Finished, Output, Report, remark};
 use crate::client::{Client, MemberStatus, State, StatusReport};

@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 
 use super::CheckResults;
-use crate::cli::commands::history::lost_blocks::{LostBlocks, is_unused_since_restore};
+use crate::cli::commands::whole_chain::lost_blocks::{LostBlocks, is_unused_since_restore};
 use crate::client::{Client, Fault, State, Status, StatusReport};
 use crate::types::{Height, NodeId, nodes_text};
 

@@ -8,7 +8,7 @@ use std::time::{Duration, UNIX_EPOCH};
 use serde::Deserialize;
 
 use super::write_error;
-use crate::cli::commands::history::archive::LINE_BYTES_MAX;
+use crate::cli::commands::whole_chain::archive::LINE_BYTES_MAX;
 use crate::cli::{CommandFailure, remark};
 use crate::store::durable::move_aside;
 use crate::types::text_file::{TextError, TextReader};

@@ -9,9 +9,9 @@ use std::time::Duration;
 use tokio::time::sleep;
 
 use super::write_error;
-use crate::cli::commands::history::archive::VerifiedArchive;
-use crate::cli::commands::history::feed::{ChainFollower, FollowError};
-use crate::cli::commands::history::forks::{beyond_fork, lineage_for};
+use crate::cli::commands::whole_chain::archive::VerifiedArchive;
+use crate::cli::commands::whole_chain::feed::{ChainFollower, FollowError};
+use crate::cli::commands::whole_chain::forks::{beyond_fork, lineage_for};
 use crate::cli::{CommandFailure, remark};
 use crate::client::Client;
 use crate::ledger::{Block, VerifiedBank};

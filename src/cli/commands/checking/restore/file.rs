@@ -10,7 +10,7 @@ use tracing::info;
 
 use super::ChainProgress;
 use crate::cli::CommandFailure;
-use crate::cli::commands::history::archive::{ArchiveReader, last_block};
+use crate::cli::commands::whole_chain::archive::{ArchiveReader, last_block};
 use crate::ledger::{Bank, Block, Change, Genesis, Restoration};
 use crate::types::Height;
 

@@ -6,8 +6,8 @@ use std::sync::Arc;
 
 use super::truncation::Truncation;
 use crate::cli::CommandFailure;
-use crate::cli::commands::history::archive::ArchiveReader;
-use crate::cli::commands::history::survivors::OpenStore;
+use crate::cli::commands::whole_chain::archive::ArchiveReader;
+use crate::cli::commands::whole_chain::survivors::OpenStore;
 use crate::ledger::restore::continuation::Continuation;
 use crate::ledger::{Block, Genesis};
 use crate::store::survivor::Survivor;

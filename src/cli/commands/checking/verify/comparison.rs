@@ -11,9 +11,9 @@ use std::time::Duration;
 use futures_util::{StreamExt as _, stream};
 
 use super::VerifyError;
-use crate::cli::commands::history::anchor::PastRestore;
-use crate::cli::commands::history::progress::ChainProgress;
-use crate::cli::commands::history::unsettled::{ApprovalCounts, UnsettledCounts};
+use crate::cli::commands::whole_chain::anchor::PastRestore;
+use crate::cli::commands::whole_chain::progress::ChainProgress;
+use crate::cli::commands::whole_chain::unsettled::{ApprovalCounts, UnsettledCounts};
 use crate::cli::{CommandFailure, remark};
 use crate::client::{Client, ClientError};
 use crate::ledger::{Block, Genesis, Totals, VerifiedBank};

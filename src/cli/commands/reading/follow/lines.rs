@@ -13,7 +13,7 @@ use super::outlet::{BatchCommand, Outlet};
 use super::position::{ChainPosition, PositionFile};
 use super::stdout::OutputFile;
 use crate::cli::CommandFailure;
-use crate::cli::commands::history::forks::beyond_fork;
+use crate::cli::commands::whole_chain::forks::beyond_fork;
 use crate::client::Client;
 use crate::ledger::Block;
 use crate::output::json::event::PaymentFeed;

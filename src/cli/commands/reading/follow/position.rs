@@ -11,7 +11,7 @@ use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 
-use crate::cli::commands::history::forks::{beyond_fork, lineage_for};
+use crate::cli::commands::whole_chain::forks::{beyond_fork, lineage_for};
 use crate::cli::{CommandFailure, remark};
 use crate::client::Client;
 use crate::ledger::{Block, Lineage};

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::rows::Loss;
 use crate::cli::CommandFailure;
-use crate::cli::commands::history::survivors::OpenStore;
+use crate::cli::commands::whole_chain::survivors::OpenStore;
 use crate::client::{Client, ClientError};
 use crate::ledger::{Bank, Change, Entry};
 use crate::types::{Hash, Height, Incarnation, NodeId, Seq, UnitTable};

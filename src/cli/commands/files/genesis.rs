@@ -6,10 +6,9 @@ use std::path::PathBuf;
 use clap::Args;
 use serde_json::{Value, json};
 
-use super::{CommandFailure, Finished, Report, remark};
-use crate::cli::Output;
-use crate::cli::commands::{opened, shown};
+use super::source::{opened, shown};
 use crate::cli::consent::Consent;
+use crate::cli::{CommandFailure, Finished, Output, Report, remark};
 use crate::input::account_sheet::{AccountSheet, Renamed, TableError, ignore_flag};
 use crate::input::table::{TableOptions, parse_only};
 use crate::output::render::set_totals;
@@ -46,7 +45,7 @@ const RENAMED_SHOWN_MAX: usize = 20;
 /// Creates the genesis file of a new bank from a CSV file or spreadsheet of balances.
 #[derive(Args)]
 #[command(before_long_help = EXAMPLES, after_long_help = NOTES)]
-pub(super) struct MakeGenesis {
+pub(in crate::cli) struct MakeGenesis {
     /// A CSV, TSV, text or spreadsheet file, or - for stdin.
     file: PathBuf,
     /// The names of all nodes, separated by commas. Their number must be odd.
@@ -79,7 +78,7 @@ fn parse_further_unit(text: &str) -> Result<FurtherUnit, String> {
 }
 
 impl MakeGenesis {
-    pub(super) fn run(self, output: Output) -> Result<Finished, CommandFailure> {
+    pub(in crate::cli) fn run(self, output: Output) -> Result<Finished, CommandFailure> {
         let nodes: BTreeSet<NodeId> = self.nodes.into_iter().collect();
         let units = UnitTable::new(self.unit.unwrap_or_default()).with(self.further_unit);
         units.map_err(|error| CommandFailure::usage(format!("--further-unit: {error}")))?.make_current();

@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
-use crate::cli::commands::money::run::results::exit_status;
+use crate::cli::commands::files::run::results::exit_status;
 use crate::cli::commands::money::transfer::sentence;
 use crate::cli::{Finished, Output, Report, conclude};
 use crate::client::{CheckedLeg, ClientError, Outcome, Receipt};

@@ -12,7 +12,7 @@ use super::conflicts::LOOKUPS_IN_FLIGHT;
 use super::earlier::ReferenceSearch;
 use super::series::named_reference;
 use crate::cli::CommandFailure;
-use crate::cli::commands::shared::respelling::{NumberedPayments, PaymentReading, RespelledPayment, SpellingGuard};
+use crate::cli::commands::files::respelling::{NumberedPayments, PaymentReading, RespelledPayment, SpellingGuard};
 use crate::input::table::{garbled_spelling, repaired_spellings};
 use crate::input::triplets::{Triplet, TripletLine};
 use crate::ledger::Details;

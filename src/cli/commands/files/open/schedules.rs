@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::super::schedule::{other_date, rule_of};
+use crate::cli::commands::changing::schedule::{other_date, rule_of};
 use crate::cli::moment::{OtherZone, Zone};
 use crate::cli::remark;
 use crate::input::account_sheet::{AccountSheet, ScheduleCells, TableError};

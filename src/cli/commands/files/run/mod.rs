@@ -8,7 +8,7 @@
 //! - `preview` shows the checked lines instead, for `--dry-run`
 //! - `replay` runs the tables of `paxbank members lost` that have more than payments
 //! - `simulated` sends a file without printing, for the simulation
-//! - [`opened`], [`shown`] and [`progress`] also serve other commands that read a file, and so does [`DoubtfulPayment`]
+//! - [`DoubtfulPayment`] also serves `paxbank open`
 
 mod balancing;
 mod book;
@@ -37,23 +37,22 @@ mod stretches;
 mod together;
 mod unsent;
 
-use std::fs::File;
-use std::io::{IsTerminal as _, Read};
+use std::io::Read;
 use std::num::NonZeroUsize;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use clap::Args;
-use indicatif::{ProgressBar, ProgressStyle};
 use tokio::time::Instant;
 
-use crate::cli::commands::shared::respelling::SpellingGuard;
+use super::respelling::SpellingGuard;
+use super::source::{opened, progress, shown};
 use crate::cli::commands::{DeadlineArgs, NodesArgs};
 use crate::cli::consent::Consent;
 use crate::cli::signals::Signals;
 use crate::cli::{CommandFailure, Finished, Output, count, remark};
 use crate::client::{Client, ClientOptions, StatusReport};
 use crate::input::approvals;
-use crate::input::table::{TableOptions, as_text};
+use crate::input::table::TableOptions;
 use crate::types::NodeId;
 use balancing::LineFlags;
 use book::HistoryWriter;
@@ -305,34 +304,4 @@ fn warn_of_clocks(StatusReport { clocks, .. }: &StatusReport) {
             "The clock of node {node} is {seconds} s {side} this machine's. Synchronize the clocks (NTP)."
         ));
     }
-}
-
-/// Opens a table for reading, or stdin for `-`. A workbook is read as text, and the returned options
-/// have its cells.
-pub(in crate::cli) fn opened(
-    file: &Path,
-    options: &TableOptions,
-) -> Result<(Box<dyn Read>, TableOptions), CommandFailure> {
-    let shown = shown(file);
-    let input: Box<dyn Read> = match file.as_os_str() == "-" {
-        true => Box::new(std::io::stdin().lock()),
-        false => {
-            Box::new(File::open(file).map_err(|error| CommandFailure::usage(format!("cannot read {shown}: {error}")))?)
-        }
-    };
-    as_text(input, options).map_err(|what| CommandFailure::usage(format!("{shown}: {what}")))
-}
-
-/// Returns the name of a file in messages.
-pub(in crate::cli) fn shown(file: &Path) -> String {
-    if file.as_os_str() == "-" { "stdin".to_owned() } else { file.display().to_string() }
-}
-
-/// Returns a progress bar on stderr, which is hidden if stderr is no terminal.
-pub(in crate::cli::commands) fn progress(total: u64, things: &str) -> ProgressBar {
-    if !std::io::stderr().is_terminal() {
-        return ProgressBar::hidden();
-    }
-    let style = ProgressStyle::with_template(&format!("{{bar:40}} {{pos}}/{{len}} {things}, {{elapsed}}"));
-    ProgressBar::new(total).with_style(style.unwrap_or_else(|_| ProgressStyle::default_bar()))
 }

@@ -28,7 +28,7 @@ use tokio::sync::Semaphore;
 
 use self::schedules::Schedules;
 use self::table::{SEARCHES_IN_FLIGHT, TableOpener};
-use super::schedule::{end_of, rule_of};
+use crate::cli::commands::changing::schedule::{end_of, rule_of};
 use crate::cli::commands::money::transfer::{checked_reference, finished, parse_text};
 use crate::cli::commands::shared::sending::{Typed, nothing_sent, send_change};
 use crate::cli::commands::{DeadlineArgs, NodesArgs, WaitArg};

@@ -3,10 +3,10 @@
 //! A pack account has no date of its own, so a row with an expiry date, even an empty one, opens an ordinary account
 //! (P1). That cannot be undone, and money that the account receives later expires on the row's date.
 
-use super::super::schedule::rule_of;
 use super::doubts::first_where;
 use super::plan::Card;
 use super::table::TableOpener;
+use crate::cli::commands::changing::schedule::rule_of;
 use crate::client::ReadLevel;
 use crate::input::account_sheet::AccountSheet;
 use crate::ledger::{End, ExpiryRule};

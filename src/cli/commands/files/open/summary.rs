@@ -4,7 +4,7 @@ use serde_json::json;
 
 use super::outlook::{Outlook, RowEffects};
 use super::schedules::Schedules;
-use crate::cli::genesis::renamed_json;
+use crate::cli::commands::files::genesis::renamed_json;
 use crate::cli::{CommandFailure, Finished, Report};
 use crate::input::account_sheet::AccountSheet;
 use crate::output::json::Code;

@@ -2,12 +2,12 @@
 //!
 //! The date is set once, with a reference, so that a repeated import does not undo a customer's later renewal.
 
-use super::super::schedule::rule_of;
 use super::outlook::RowEffects;
 use super::plan::Card;
 use super::summary::Done;
 use super::table::{TableOpener, load_reference};
 use crate::cli::CommandFailure;
+use crate::cli::commands::changing::schedule::rule_of;
 use crate::client::{ClientError, Order, ReadLevel};
 use crate::ledger::End;
 use crate::ledger::calendar::DAY_MS;

@@ -6,7 +6,7 @@ use super::outlook::{Outlook, RowEffects};
 use super::schedules::Schedules;
 use super::spelling::Spelling;
 use crate::cli::Report;
-use crate::cli::genesis::renamed_json;
+use crate::cli::commands::files::genesis::renamed_json;
 use crate::input::account_sheet::AccountSheet;
 use crate::ledger::Refill;
 use crate::ledger::details::NOTE_BYTES_MAX;

@@ -26,7 +26,7 @@ use self::verdict::{Finding, TableTraits, Verdict, judge};
 use super::plan::{Card, cards};
 use super::prefixes::TillAccess;
 use super::table::{SEARCHES_IN_FLIGHT, TableOpener};
-use crate::cli::commands::shared::respelling::SpellingGuard;
+use crate::cli::commands::files::respelling::SpellingGuard;
 use crate::cli::{CommandFailure, remark};
 use crate::client::{ClientError, ListedAccount, ReadLevel};
 use crate::input::account_sheet::AccountSheet;

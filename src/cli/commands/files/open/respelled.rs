@@ -7,7 +7,7 @@ use futures_util::{StreamExt as _, TryStreamExt as _};
 
 use super::table::{ACCOUNTS_IN_FLIGHT, TableOpener, load_reference};
 use crate::cli::CommandFailure;
-use crate::cli::commands::shared::respelling::{PaymentReading, RespelledPayment, SpellingGuard};
+use crate::cli::commands::files::respelling::{PaymentReading, RespelledPayment, SpellingGuard};
 use crate::client::{ClientError, ReadLevel};
 use crate::input::account_sheet::AccountSheet;
 use crate::types::{AccountId, Amount};
