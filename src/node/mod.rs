@@ -522,6 +522,7 @@ impl Node {
             orders: self.ledger.clone().recipient(),
             stop_waiting: self.ledger.clone().recipient(),
             turns_away: self.ledger.clone().recipient(),
+            use_searcher: self.ledger.clone().recipient(),
             given_up: Default::default(),
             slow_orders: SlowOrders::default(),
 

@@ -119,6 +119,12 @@ impl SimulatedListener {
         client
     }
 
+    fn index_port(&self, ctx: &Context<Self>) -> IndexPort {
+        // A question that the filter answers does not feed the index.
+        let filter = if self.feeding == Feeding::Demanded { self.filter.clone() } else { ReferenceFilter::default() };
+        IndexPort { questions: ctx.address().recipient(), filter }
+    }
+
     /// Adds the blocks that the index lacks, and waits until it has done all its jobs. Returns its height.
     fn feed(&self, mut blocks: Vec<Arc<Block>>) -> Height {
         blocks.retain(|block| block.height() > self.index.reached());
@@ -128,6 +134,10 @@ impl SimulatedListener {
 
 impl Actor for SimulatedListener {
     type Context = Context<Self>;
+
+    fn started(&mut self, ctx: &mut Context<Self>) {
+        self.service.start_searcher(Ok(self.index_port(ctx)));
+    }
 }
 
 impl Handler<AcceptConnection> for SimulatedListener {
@@ -135,12 +145,9 @@ impl Handler<AcceptConnection> for SimulatedListener {
 
     fn handle(&mut self, AcceptConnection { stream, grants, ends }: AcceptConnection, ctx: &mut Context<Self>) {
         let socket = Socket::Simulated(stream);
-        let own = ctx.address();
         let connection =
-            ClientConnection::over(self.service.clone(), socket, 0, own.clone().recipient()).with_grants(grants);
-        // A question that the filter answers does not feed the index.
-        let filter = if self.feeding == Feeding::Demanded { self.filter.clone() } else { ReferenceFilter::default() };
-        let index = IndexPort { questions: own.recipient(), filter };
+            ClientConnection::over(self.service.clone(), socket, 0, ctx.address().recipient()).with_grants(grants);
+        let index = self.index_port(ctx);
         self.connections
             .push((ends, connection.with_clock(Some(self.node.clock())).with_statements(Ok(index)).start()));
     }

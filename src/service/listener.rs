@@ -196,6 +196,8 @@ impl Actor for ListenerActor {
 
     fn started(&mut self, ctx: &mut Context<Self>) {
         ctx.set_mailbox_capacity(crate::actors::message::ROLE_MAILBOX);
+        self.service.start_searcher(self.statements.clone());
+
         let serve = |listener| Task::spawn(serve(listener, ctx.address()));
         self.accepting = self.listeners.drain(..).map(serve).collect();
     }

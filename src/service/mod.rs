@@ -49,7 +49,7 @@ use crate::actors::shared::accept::ForwardedClient;
 use crate::actors::shared::counts::{Counted, Counts};
 use crate::actors::shared::task::Task;
 use crate::ledger::answers::Facts;
-use crate::ledger::{Answer, Answers};
+use crate::ledger::{Answer, Answers, SearchStamp};
 use crate::wire::access::Access;
 use crate::wire::access::identity::Fingerprint;
 use crate::wire::client::{CALL_LIMITS, Failure, FailureCode, ReplyBody, TRANSFERS_MAX, TransferOutcome};
@@ -133,6 +133,8 @@ struct OpenCall {
     budget_timer: Option<Task>,
     /// The number of further units with which the call was checked.
     units_known: usize,
+    /// The stamp from before any search for the order (C18).
+    searched: SearchStamp,
     /// The number of requests to give up that the node had got before this call.
     given_up_before: u64,
     /// True if another call has given up on a leg of this one, which then only seems to have come late.

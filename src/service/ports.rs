@@ -9,7 +9,7 @@ use super::{ChainSearches, GivenUpOrders, OwnClient, SlowOrders};
 use crate::actors::board::{LogsSettled, ReadPeerFloats, ReadSiteNews, ReadStatus};
 use crate::actors::ledger::{
     AddUnit, CheckExpiryRule, FindAccountOf, ProposeChange, ReadAllowances, ReadDebts, ReadLeftBehind, ReadSchedules,
-    SetExpiryRule, SubmitChecked, TurnsAway, UseLevel,
+    SetExpiryRule, SubmitChecked, TurnsAway, UseLevel, UseSearcher,
 };
 use crate::actors::message::{
     AddConditions, ChangeBank, Collect, FindUse, HaveOtherSites, IsHindered, ReadAccount, ReadBlocks, ReadHead,
@@ -52,6 +52,7 @@ pub struct ClientPorts {
     pub(crate) find_use: Recipient<FindUse>,
     pub(crate) predecessors: Recipient<ReadPredecessors>,
     pub(crate) replacements: Recipient<ReadReplacements>,
+    pub(crate) use_searcher: Recipient<UseSearcher>,
     /// Persistence, which knows whether the store accepts writes.
     pub(crate) cannot_write: Recipient<IsHindered>,
     pub(crate) turns_away: Recipient<TurnsAway>,

@@ -270,9 +270,7 @@ impl Client {
             order: Order::Transfers(requests, Deadline::NEVER),
             reply_to: reply_to.clone(),
         };
-        let Ok(Ok(())) =
-            timeout(TIMEOUT, ports.orders.send(SubmitChecked { submit, units_known: 0, may_borrow: false })).await
-        else {
+        let Ok(Ok(())) = timeout(TIMEOUT, ports.orders.send(SubmitChecked::from(submit))).await else {
             // The node did not accept the call in time. The client withdraws it, so no answer is due.
             let mut record = self.context.record.borrow_mut();
             record.answers.unanswered.retain(|number, _| !numbers.contains(number));

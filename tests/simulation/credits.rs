@@ -63,7 +63,7 @@ async fn submit(access: &Access, order: Leg) -> Option<Entries> {
     let (sender, answers) = oneshot::channel();
     let reply_to = Reply(Some(sender)).start().recipient();
     let submit = SubmitOrder { tag: 0, order: Order::Legs { legs: vec![order.clone()], together: false }, reply_to };
-    access.service.ports.orders.send(SubmitChecked { submit, units_known: 0, may_borrow: false }).await.ok()?;
+    access.service.ports.orders.send(SubmitChecked::from(submit)).await.ok()?;
     let answers = timeout(4 * TIMEOUT, answers).await.ok()?.ok()?;
     let (request, (_, answer)) = (order.payment.request, answers.iter().next()?);
     match answer {

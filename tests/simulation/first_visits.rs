@@ -117,11 +117,7 @@ impl Sites {
         let (sender, answers) = oneshot::channel();
         let reply_to = Reply(Some(sender)).start().recipient();
         let submit = SubmitOrder { tag: 0, order: Order::Legs { legs: vec![leg], together: false }, reply_to };
-        self.bank.0.accesses()[&site][0].service.ports.orders.do_send(SubmitChecked {
-            submit,
-            units_known: 0,
-            may_borrow: false,
-        });
+        self.bank.0.accesses()[&site][0].service.ports.orders.do_send(SubmitChecked::from(submit));
 
         let began = Instant::now();
         spawn_local(async move {

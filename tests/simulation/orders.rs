@@ -64,7 +64,7 @@ pub async fn submit(access: &Access, orders: Vec<Described>) -> Option<Vec<Answe
     let together = orders[0].details.together > 1;
     let order = Order::Legs { legs: orders.into_iter().map(Into::into).collect(), together };
     let call = SubmitOrder { tag: 0, order, reply_to };
-    access.service.ports.orders.send(SubmitChecked { submit: call, units_known: 0, may_borrow: false }).await.ok()?;
+    access.service.ports.orders.send(SubmitChecked::from(call)).await.ok()?;
     timeout(TIMEOUT, answers).await.ok()?.ok()
 }
 
@@ -72,6 +72,6 @@ pub async fn submit(access: &Access, orders: Vec<Described>) -> Option<Vec<Answe
 pub async fn set_state(access: &Access, id: TransferId, account: AccountId, state: AccountState) -> Option<Answer> {
     let (reply_to, answers) = collect_answers(1);
     let call = SubmitOrder { tag: 0, order: Order::set(id, account, state, Wait::Local), reply_to };
-    access.service.ports.orders.send(SubmitChecked { submit: call, units_known: 0, may_borrow: false }).await.ok()?;
+    access.service.ports.orders.send(SubmitChecked::from(call)).await.ok()?;
     timeout(TIMEOUT, answers).await.ok()?.ok()?.pop()
 }

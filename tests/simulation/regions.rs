@@ -109,13 +109,7 @@ async fn send(
     let (sender, answers) = oneshot::channel();
     let reply_to = Reply(Some(sender)).start().recipient();
     let submit = SubmitOrder { tag: 0, order: Order::Legs { legs: vec![leg], together: false }, reply_to };
-    bank.0.accesses()[&site][0]
-        .service
-        .ports
-        .orders
-        .send(SubmitChecked { submit, units_known: 0, may_borrow: false })
-        .await
-        .unwrap();
+    bank.0.accesses()[&site][0].service.ports.orders.send(SubmitChecked::from(submit)).await.unwrap();
 
     let answers = timeout(PATIENCE, answers).await.unwrap().unwrap();
     let (_, answer) = answers.iter().next().unwrap();

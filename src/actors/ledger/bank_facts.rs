@@ -29,7 +29,7 @@ impl BankFactsTracker {
     }
 
     pub(super) fn publish_replacements(&self, core: &mut Home) {
-        self.accounts.add_replacements(&core.take_new_replacements());
+        self.accounts.add_replacements(&core.take_new_replacements(), core.search_stamp());
     }
 }
 
@@ -37,7 +37,7 @@ impl Handler<KeepBankFacts> for LedgerActor {
     type Result = ();
 
     fn handle(&mut self, KeepBankFacts(accounts): KeepBankFacts, _: &mut Context<Self>) {
-        accounts.add_replacements(&self.core.replacements());
+        accounts.add_replacements(&self.core.replacements(), self.core.search_stamp());
         let tracker = self.bank_facts.insert(BankFactsTracker { accounts, looked_at: 0 });
         tracker.update(self.core.bank());
     }

@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 use actix::Recipient;
 use tracing::{debug, debug_span};
 
-use crate::ledger::{Answer, Answers, Home, Ticket};
+use crate::ledger::{Answer, Answers, Home, SearchStamp, Ticket};
 use crate::types::TransferId;
 
 /// A batch of a client with missing answers.
@@ -22,6 +22,8 @@ pub(super) struct UnansweredBatch {
     pub(super) open: usize,
     /// True if the plain transfers of the batch may get advances. Each leg has its own flag for that.
     pub(super) may_borrow: bool,
+    /// The stamp of its plain transfers. Each leg has its own.
+    pub(super) searched: SearchStamp,
     pub(super) reply_to: Recipient<Answers>,
 }
 
@@ -66,6 +68,12 @@ impl Batches {
 
     pub(super) fn may_borrow(&self, ticket: Ticket) -> bool {
         self.by_number.get(&ticket.batch).is_some_and(|batch| batch.may_borrow)
+    }
+
+    /// Returns the oldest stamp of these batches.
+    pub(super) fn oldest_stamp(&self, numbers: impl IntoIterator<Item = u64>) -> SearchStamp {
+        let stamps = numbers.into_iter().filter_map(|number| Some(self.by_number.get(&number)?.searched));
+        stamps.min().unwrap_or(SearchStamp::NEVER_STALE)
     }
 
     /// Remembers which of these batches wait for funds. Call this when they were submitted to `home`.
@@ -144,6 +152,7 @@ mod tests {
                 ids: Vec::new(),
                 open: 2,
                 may_borrow: false,
+                searched: SearchStamp::NEVER_STALE,
                 reply_to: reply_to.clone(),
             })
         });

@@ -14,7 +14,8 @@ use super::batches::UnansweredBatch;
 use super::turns::Undecided;
 use crate::actors::message::{StopWaiting, Submit, SubmitOrder};
 use crate::actors::shared::task::{after_mailbox, next_turn};
-use crate::ledger::{Answer, Answers, Deadline, Leg, Metadata, Order, Request, Ticket};
+use crate::ledger::effect::Effect;
+use crate::ledger::{Answer, Answers, Deadline, HomeAction, Leg, Metadata, Order, Request, SearchStamp, Ticket};
 use crate::types::TransferId;
 
 /// Maximum number of answers that wait for a store that does not answer. Further requests get `busy`.
@@ -33,6 +34,15 @@ pub struct SubmitChecked {
     pub units_known: usize,
     /// True if the order has plain transfers, and their client has the right to advances (A15).
     pub may_borrow: bool,
+    /// The stamp from before the searches for the order (C18).
+    pub searched: SearchStamp,
+}
+
+/// An order that no connection has checked or searched for.
+impl From<SubmitOrder> for SubmitChecked {
+    fn from(submit: SubmitOrder) -> Self {
+        Self { submit, units_known: 0, may_borrow: false, searched: SearchStamp::NEVER_STALE }
+    }
 }
 
 /// Orders of one leg, which are decided when the mailbox is empty, or before any other order.
@@ -46,12 +56,14 @@ pub(super) struct SingleOrders {
 impl Handler<SubmitChecked> for LedgerActor {
     type Result = ();
 
-    fn handle(&mut self, SubmitChecked { submit, units_known, may_borrow }: SubmitChecked, ctx: &mut Context<Self>) {
-        if !self.uses_newer_unit(&submit.order, units_known) {
-            return self.gather(submit, may_borrow, ctx);
+    fn handle(&mut self, mut checked: SubmitChecked, ctx: &mut Context<Self>) {
+        if !self.uses_newer_unit(&checked.submit.order, checked.units_known) {
+            checked.submit.order.stamp_legs(checked.searched);
+            return self.gather(checked, ctx);
         }
 
         // The client retries, and its connection checks the order again (U5).
+        let submit = checked.submit;
         let busy = (0..).map(|index| (Ticket { batch: 0, index }, Answer::Busy)).take(submit.order.len());
         for (_, answers) in Answers::by_batch(busy) {
             submit.reply_to.do_send(answers.numbered_from(submit.tag));
@@ -61,16 +73,16 @@ impl Handler<SubmitChecked> for LedgerActor {
 
 impl LedgerActor {
     /// Keeps a single leg for a step with others, and passes any other order on.
-    fn gather(&mut self, submit: SubmitOrder, may_borrow: bool, ctx: &mut Context<Self>) {
-        let is_single = matches!(&submit.order, Order::Legs { legs, .. } if legs.len() == 1);
+    fn gather(&mut self, checked: SubmitChecked, ctx: &mut Context<Self>) {
+        let is_single = matches!(&checked.submit.order, Order::Legs { legs, .. } if legs.len() == 1);
         let may_wait = !self.turns.has_undecided() && self.outbox.held().answers < HELD_MAX && !self.is_stalled();
         if !is_single || !may_wait {
-            return self.take_order(submit, may_borrow, ctx);
+            return self.take_order(checked, ctx);
         }
 
-        let SubmitOrder { tag, order, reply_to } = submit;
-        let batch =
-            self.batches.open(UnansweredBatch { tag, ids: log_requests(&order), open: 1, may_borrow, reply_to });
+        let SubmitChecked { submit: SubmitOrder { tag, order, reply_to }, may_borrow, searched, .. } = checked;
+        let ids = log_requests(&order);
+        let batch = self.batches.open(UnansweredBatch { tag, ids, open: 1, may_borrow, searched, reply_to });
 
         if self.single_orders.legs.is_empty() {
             after_mailbox(ctx, Self::decide_gathered);
@@ -82,8 +94,8 @@ impl LedgerActor {
     }
 
     /// Queues plain transfers for their turn, and decides any other order at once.
-    fn take_order(&mut self, submit: SubmitOrder, may_borrow: bool, ctx: &mut Context<Self>) {
-        let SubmitOrder { tag, order, reply_to } = submit;
+    fn take_order(&mut self, checked: SubmitChecked, ctx: &mut Context<Self>) {
+        let SubmitChecked { submit: SubmitOrder { tag, order, reply_to }, may_borrow, searched, .. } = checked;
         if order.is_empty() {
             return;
         }
@@ -92,8 +104,9 @@ impl LedgerActor {
         self.decide_gathered(ctx);
 
         let ids = log_requests(&order);
+        let open = order.len();
         let batch =
-            self.batches.open(UnansweredBatch { tag, ids, open: order.len(), may_borrow, reply_to: reply_to.clone() });
+            self.batches.open(UnansweredBatch { tag, ids, open, may_borrow, searched, reply_to: reply_to.clone() });
 
         match order {
             // Clients send thousands of these, so they take turns. A batch that keeps its order needs one step.
@@ -174,11 +187,21 @@ impl LedgerActor {
             self.batches.reject(requests.into_iter().map(|(ticket, ..)| ticket), &Answer::Busy);
         } else {
             self.update_time();
-            let effects = self.core.submit_borrowing(requests, &|ticket| self.batches.may_borrow(ticket));
+            let effects = self.submit_transfers(requests, undecided.iter().map(|requests| requests.batch));
             self.batches.note_unfunded(undecided.iter().map(|requests| requests.batch), &self.core);
             self.clocks.record_untimely(&mut self.core);
             self.enqueue(effects, ctx);
         }
+    }
+
+    /// Submits plain transfers to the core, with the rights and the stamps of their `batches`.
+    pub(super) fn submit_transfers<'a>(
+        &mut self,
+        requests: impl IntoIterator<Item = (Ticket, &'a Request, Deadline)>,
+        batches: impl IntoIterator<Item = u64>,
+    ) -> Vec<Effect<HomeAction>> {
+        let searched = self.batches.oldest_stamp(batches);
+        self.core.submit_borrowing(requests, &|ticket| self.batches.may_borrow(ticket), searched)
     }
 
     /// Decides a whole order at once, without waiting for a turn.
@@ -192,7 +215,13 @@ impl LedgerActor {
         }
 
         self.update_time();
-        let effects = self.core.execute(batch, order);
+        let effects = match order {
+            Order::Transfers(requests, until) => {
+                let requests = (0..).zip(requests).map(|(index, request)| (Ticket { batch, index }, request, *until));
+                self.submit_transfers(requests, [batch])
+            }
+            order => self.core.execute(batch, order),
+        };
         self.batches.note_unfunded([batch], &self.core);
         self.clocks.record_untimely(&mut self.core);
         self.enqueue(effects, ctx);
@@ -254,7 +283,7 @@ impl Handler<SubmitOrder> for LedgerActor {
     type Result = ();
 
     fn handle(&mut self, submit: SubmitOrder, ctx: &mut Context<Self>) {
-        self.take_order(submit, false, ctx);
+        self.take_order(submit.into(), ctx);
     }
 }
 
@@ -290,7 +319,7 @@ impl Handler<StopWaiting> for LedgerActor {
         let undecided = self.turns.take_all_of(&reply_to, |batch| batches.contains(&batch));
         self.update_time();
         let requests = undecided.iter().flat_map(Undecided::requests);
-        let mut effects = self.core.submit_borrowing(requests, &|ticket| self.batches.may_borrow(ticket));
+        let mut effects = self.submit_transfers(requests, undecided.iter().map(|requests| requests.batch));
         self.clocks.record_untimely(&mut self.core);
 
         effects.extend(self.core.stop_waiting(&batches));

@@ -67,7 +67,7 @@ impl LedgerActor {
         self.decide_gathered(ctx);
         let undecided = self.turns.take_all();
         let requests = undecided.iter().flat_map(Undecided::requests);
-        let effects = self.core.submit_borrowing(requests, &|ticket| self.batches.may_borrow(ticket));
+        let effects = self.submit_transfers(requests, undecided.iter().map(|requests| requests.batch));
         self.clocks.record_untimely(&mut self.core);
         self.enqueue(effects, ctx);
     }

@@ -17,7 +17,7 @@
 //! |---|---|---|
 //! | `holds` | holds; frozen and closed accounts | `Holds` |
 //! | `advances` | advances out of floats, and their repayment | `Floats`, `Repayments`, `DebtCover` |
-//! | `successors` | replaced accounts, whose money and debts follow | `ForwardQueue`, `Succession` |
+//! | `successors` | replaced accounts, whose money and debts follow | `ForwardQueue`, `Succession`, `LineageChanges` |
 //! | `schedules` | ends and refills of accounts | `Agenda`, `ChoreJudge` |
 //! | `limited` | the limits of shops whose keys may be stolen | `LimitedSites` |
 //! | `parts` | money that moves between the sites of an account | `FundsSearch`, `AwaitedMove`, `EarlyLacks`, `Drain` |
@@ -89,8 +89,10 @@ use crate::ledger::entries::extras::Extras;
 use crate::ledger::node::effect::{Effect, HaltReason};
 use crate::ledger::prefetch::{LOOKUP_BATCH, prefetch_next_batch};
 use crate::ledger::requests::deadline::Deadline;
+use crate::ledger::requests::leg::Leg;
 use crate::ledger::requests::order::{Order, RepetitionFacts};
 use crate::ledger::requests::request::{Approval, Request, Ticket};
+use crate::ledger::requests::search_stamp::SearchStamp;
 use crate::types::{Height, NodeId, Seq};
 pub use action::{HomeAction, own_entries_wait_for};
 use advances::{Floats, Repayments};
@@ -121,7 +123,7 @@ use settling::NextBlock;
 use settling::saving::Checkpoints;
 pub use settling::saving::Progress;
 use step::Step;
-use successors::ForwardQueue;
+use successors::{ForwardQueue, LineageChanges};
 pub(crate) use test_clock::{BlockedChore, DueProgress};
 
 #[doc(hidden)]
@@ -168,6 +170,7 @@ pub struct Home {
     floats: Floats,
     repayments: Repayments,
     forwarding: ForwardQueue,
+    lineage_changes: LineageChanges,
     agenda: Agenda,
     limited: LimitedSites,
     early_lacks: EarlyLacks,
@@ -212,6 +215,7 @@ impl Home {
             floats: Floats::default(),
             repayments: Repayments::default(),
             forwarding: ForwardQueue::default(),
+            lineage_changes: LineageChanges::default(),
             agenda: Agenda::default(),
             limited: LimitedSites::default(),
             early_lacks: EarlyLacks::default(),
@@ -260,6 +264,7 @@ impl Home {
         self.holds = Holds::new(&self.local);
         self.repayments.note_all_debts(&self.local);
         self.forwarding.note_all_replaced(&self.local);
+        self.lineage_changes.note_all(&self.local);
         self.claims.adopt(&self.local);
         self.local.rebuild_schedules();
         self.agenda.await_sites(StoppedRenewals::at_start(&self.local, || self.pending.allocate_number()));
@@ -308,14 +313,16 @@ impl Home {
         &mut self,
         requests: impl IntoIterator<Item = (Ticket, R, Deadline)>,
     ) -> Vec<Effect<HomeAction>> {
-        self.submit_borrowing(requests, &|_| false)
+        self.submit_borrowing(requests, &|_| false, SearchStamp::NEVER_STALE)
     }
 
-    /// Like [`Home::submit_until`]. `may_borrow` returns true if the client of a ticket has the right to advances.
+    /// Like [`Home::submit_until`]. `may_borrow` returns true if the client of a ticket has the right to advances, and
+    /// `searched` is the oldest stamp among the requests.
     pub(crate) fn submit_borrowing<R: Borrow<Request>>(
         &mut self,
         requests: impl IntoIterator<Item = (Ticket, R, Deadline)>,
         may_borrow: &dyn Fn(Ticket) -> bool,
+        searched: SearchStamp,
     ) -> Vec<Effect<HomeAction>> {
         if self.is_halted() {
             return Vec::new();
@@ -343,7 +350,12 @@ impl Home {
                 let request: &Request = request.borrow();
                 prefetch_next_batch::<Request>(&request.id);
                 let accounts = self.local.accounts_at([&request.from, &request.to], *places);
-                self.decide_transfer(&mut step, ticket, request, deadline, accounts, may_borrow);
+                if self.lineage_changes.is_stale(request, searched)
+                    || !self.approve_at_once(&mut step, ticket, request, deadline, accounts)
+                {
+                    let leg = Leg { searched, ..Leg::plain(*request, deadline) };
+                    self.decide_as_leg(&mut step, ticket, leg, may_borrow(ticket));
+                }
             }
         }
 

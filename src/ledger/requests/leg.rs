@@ -10,6 +10,7 @@ use super::deadline::Deadline;
 use super::hold_end::HoldEnd;
 use super::past::{Described, Past};
 use super::request::Request;
+use super::search_stamp::SearchStamp;
 use super::split::Price;
 use crate::ledger::entries::details::Details;
 use crate::ledger::entries::level::{LEVEL_FIRST, LEVEL_WITH_PAYMENTS_OF_NOTHING, LEVEL_WITH_UNIT};
@@ -103,6 +104,8 @@ pub struct Leg {
     pub arrived: Option<Deadline>,
     /// The leg with the replaced cards that have used its id or its reference. It is looked up, and never paid (C12).
     pub first_attempt: Option<Box<Self>>,
+    /// The time of the search for such a leg (C18).
+    pub searched: SearchStamp,
 }
 
 impl From<Described> for Leg {
@@ -126,6 +129,7 @@ impl From<Described> for Leg {
             sale: None,
             arrived: None,
             first_attempt: None,
+            searched: SearchStamp::NEVER_STALE,
         }
     }
 }

@@ -23,6 +23,7 @@ pub(super) mod receipt;
 pub(crate) mod refusal;
 pub(crate) mod request;
 pub(crate) mod same_request;
+pub(super) mod search_stamp;
 pub(super) mod site_limits;
 pub(crate) mod split;
 pub(super) mod unresolved;

@@ -7,6 +7,7 @@ use super::exclusions::{Exclusion, LegOptions};
 use super::leg::Leg;
 use super::past::{Described, Past};
 use super::request::{Opening, Request, Wait};
+use super::search_stamp::SearchStamp;
 use crate::ledger::entries::details::keys::ReferenceKind;
 use crate::ledger::entries::details::{Details, check_visible};
 use crate::ledger::entries::entry::{AccountState, Action, EXPIRY_ID, Operation};
@@ -250,6 +251,15 @@ impl Order {
             Self::Legs { legs, .. } => legs,
             Self::Repeated { order, .. } => order.legs(),
             _ => &[],
+        }
+    }
+
+    /// Gives the legs of the order the stamp of its searches (C18).
+    pub(crate) fn stamp_legs(&mut self, searched: SearchStamp) {
+        match self {
+            Self::Legs { legs, .. } => legs.iter_mut().for_each(|leg| leg.searched = searched),
+            Self::Repeated { order, .. } => order.stamp_legs(searched),
+            Self::Transfers(..) | Self::Account(_) | Self::Cancel { .. } => {}
         }
     }
 

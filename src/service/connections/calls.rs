@@ -247,6 +247,7 @@ impl ClientConnection {
             budget: None,
             budget_timer: None,
             units_known: self.service.ports.facts().units().further().len(),
+            searched: self.service.ports.facts().search_stamp(),
             given_up_before: self.service.ports.given_up.count(),
             is_given_up: false,
         };

@@ -38,7 +38,7 @@ pub(super) fn may_omit_payers(order: &Order) -> bool {
     order.legs().iter().any(|leg| hold_to_complete(leg).is_some())
 }
 
-fn hold_to_complete(leg: &Leg) -> Option<TransferId> {
+pub(super) fn hold_to_complete(leg: &Leg) -> Option<TransferId> {
     let details = &leg.payment.details;
     if leg.lists_whole_hold || details.is_refund() { None } else { details.from_hold }
 }

@@ -11,4 +11,5 @@ pub(super) mod preparing;
 mod refunds;
 mod repeating;
 pub(super) mod repeats;
+mod searches;
 pub(super) mod slow_orders;

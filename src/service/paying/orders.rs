@@ -23,10 +23,10 @@ use crate::ledger::card_sale::CardSale;
 use crate::ledger::hold_end::HoldEnd;
 use crate::ledger::{
     AccountOrder, Allowance, Answer, Answers, Deadline, Described, Details, Leg, Manner, Opening, Order, Past, Price,
-    Request, Ticket, Wait,
+    Request, SearchStamp, Ticket, Wait,
 };
 use crate::service::callers::caller::Reads;
-use crate::service::{ClientConnection, WITHIN_MAX, bad_call, request_number, stopped, within};
+use crate::service::{ClientConnection, OpenCall, WITHIN_MAX, bad_call, request_number, stopped, within};
 use crate::types::{AccountId, Amount, PAYERS_MAX};
 use crate::wire::client::{CallBody, CallLeg, DESCRIBED_MAX, Failure, Transfer};
 use crate::wire::delays::Delay;
@@ -143,6 +143,7 @@ fn read_legs(legs: Vec<CallLeg>, wait: Wait, until: Deadline, tells_balance: boo
             sale: sale.map(|kind| CardSale::new(kind).into()),
             arrived: None,
             first_attempt: None,
+            searched: SearchStamp::NEVER_STALE,
         })
     };
 
@@ -364,11 +365,11 @@ impl ClientConnection {
     /// Sends an order to the Ledger, or ends its call with the failure.
     fn submit(&mut self, slot: u32, order: Result<Order, Failure>, ctx: &mut Context<Self>) {
         let ledger = &self.service.ports.orders;
-        let units_known = self.calls.get(&slot).map_or(0, |call| call.units_known);
+        let Some(&OpenCall { units_known, searched, .. }) = self.calls.get(&slot).map(Box::as_ref) else { return };
         let sent = order.and_then(|order| {
             let may_borrow = matches!(order, Order::Transfers(..)) && self.caller.reads().may_borrow();
             let submit = SubmitOrder { tag: request_number(slot, 0), order, reply_to: ctx.address().recipient() };
-            match ledger.try_send(SubmitChecked { submit, units_known, may_borrow }) {
+            match ledger.try_send(SubmitChecked { submit, units_known, may_borrow, searched }) {
                 Ok(()) => {}
                 // Sent even if the mailbox is full, because the window limits the open calls of each client.
                 Err(SendError::Full(submit)) => ledger.do_send(submit),

@@ -7,11 +7,11 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU8, Ordering};
+use std::sync::atomic::{AtomicU8, AtomicU64, Ordering};
 
 use tokio::sync::watch;
 
-use crate::ledger::Bank;
+use crate::ledger::{Bank, SearchStamp};
 use crate::types::{AccountId, NodeId, UnitTable};
 
 /// The format level, the units, the departed nodes, the replaced cards and the ordinary accounts (S1) of a bank.
@@ -26,6 +26,7 @@ pub struct BankFacts {
     /// The nodes that have left the bank.
     left: watch::Sender<BTreeSet<NodeId>>,
     replacements: watch::Sender<ReplacedCards>,
+    search_stamp: Arc<AtomicU64>,
 }
 
 /// The accounts that were ever on either side of a replacement. The sets serve only for lookups.
@@ -63,14 +64,20 @@ impl BankFacts {
         cards.old.contains(&old.whole()) && cards.new.contains(&new.whole())
     }
 
-    /// Adds replacements, each as the old and the new account.
-    pub(crate) fn add_replacements(&self, pairs: &[(AccountId, AccountId)]) {
+    /// Returns the stamp for an order whose searches begin now (C18).
+    pub(crate) fn search_stamp(&self) -> SearchStamp {
+        SearchStamp(self.search_stamp.load(Ordering::Acquire))
+    }
+
+    /// Adds replacements, each as the old and the new account, and then the stamp that counts them.
+    pub(crate) fn add_replacements(&self, pairs: &[(AccountId, AccountId)], SearchStamp(stamp): SearchStamp) {
         if !pairs.is_empty() {
             self.replacements.send_modify(|cards| {
                 cards.old.extend(pairs.iter().map(|(old, _)| old.whole()));
                 cards.new.extend(pairs.iter().map(|(_, new)| new.whole()));
             });
         }
+        self.search_stamp.store(stamp, Ordering::Release);
     }
 
     pub(super) fn has_left(&self, node: NodeId) -> bool {

@@ -7,6 +7,7 @@
 //! - `pair`: the twins, and their comparison.
 //! - `steps`: the orders that both send.
 //! - `losses`: replacements, outages, and the orders of a thief who shows an old card.
+//! - `races`: retries that overlap a replacement.
 //! - `scenes`: scripted cases that have no twin, or that are rare.
 //!
 //! Only these differences are allowed:
@@ -27,6 +28,7 @@
 
 mod losses;
 mod pair;
+mod races;
 mod scenes;
 mod steps;
 

@@ -30,7 +30,7 @@ fn request(id: u128, from: &str, to: &str) -> Request {
 }
 
 fn checked(recorder: &Recorder, tag: u64, order: Order, units_known: usize) -> SubmitChecked {
-    SubmitChecked { submit: SubmitOrder { tag, order, reply_to: recorder.recipient() }, units_known, may_borrow: false }
+    SubmitChecked { units_known, ..SubmitOrder { tag, order, reply_to: recorder.recipient() }.into() }
 }
 
 /// Makes all writes durable, and returns the answers in the order of their tags.

@@ -10,6 +10,7 @@ use super::{ArrivalNumber, BLOCKS_AHEAD_MAX, Lack};
 use crate::ledger::chain::block::Block;
 use crate::ledger::node::effect::WaitsFor;
 use crate::ledger::requests::answers::Answers;
+use crate::ledger::requests::leg::Leg;
 use crate::ledger::requests::request::Ticket;
 use crate::types::{Hash, Height, NodeId};
 
@@ -32,6 +33,9 @@ pub enum HomeAction {
     GiveUpSettlement,
     /// Asks a node for funds of accounts that have too little here and a balance there.
     Pull(NodeId, Vec<Lack>),
+    /// Asks the service to search for the legs of a pending order again. The result must be reported to
+    /// [`Home::end_search`](super::Home::end_search).
+    Search(ArrivalNumber, Vec<Leg>),
     /// Reports the end of a collection that began after [`Home::collect`](super::Home::collect) was called. Its blocks
     /// are applied.
     Collected {
@@ -73,6 +77,8 @@ impl HomeAction {
             Self::OfferAgain => WaitsFor::Nothing,
             // The message reports nothing from this node's disk, and must arrive before the next request.
             Self::GiveUpSettlement => WaitsFor::Nothing,
+            // The search stays inside this node.
+            Self::Search(..) => WaitsFor::Nothing,
             // The collection cannot end without a PROMISE from this node's acceptor. That PROMISE contains the log, and
             // waits until the log is durable (R7, R9).
             Self::Settle(_) if blocks_unwritten <= BLOCKS_AHEAD_MAX => WaitsFor::Nothing,

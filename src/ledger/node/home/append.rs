@@ -43,6 +43,11 @@ impl Home {
         let renewing = schedules::with_renewal(&self.local, &action, details, time_ms);
         let details = renewing.as_ref().or(details);
 
+        // Only a repetition lets a replaced card pay what a retry with its successor would not find by itself (C18).
+        if step.repeated_ms.is_some() {
+            self.lineage_changes.note_entry_of(&self.local, request.from);
+        }
+
         self.append_entry(step, &Operation { id: request.id, action }, details, accounts)
     }
 
@@ -133,6 +138,7 @@ impl Home {
             AccountEvent::State(account, _) | AccountEvent::Replaced { part: account, .. } => {
                 self.local.apply_event(event);
                 self.forwarding.note_if_replaced(&self.local, account);
+                self.lineage_changes.note_entry_of(&self.local, account);
             }
             AccountEvent::Debt(mark, debt) => {
                 self.local.apply_event(event);

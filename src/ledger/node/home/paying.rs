@@ -3,7 +3,8 @@
 //!
 //! 1. This file checks that the home can decide it. `whole_hold.rs` adds the payers that a charge leaves out (Q9).
 //! 2. `earlier.rs` repeats the answer if its ids or its references are known (R10, R15).
-//! 3. This file *admits* it: it judges the deadline, the references and the refunds, once.
+//! 3. This file *admits* it: it judges the deadline, the references and the refunds, once. If the search for its
+//!    earlier payments is stale, `searches.rs` has it repeated first (C18).
 //! 4. `attempt.rs` approves it, refuses it, or finds that it lacks money.
 //! 5. `conclude.rs` carries that out. An order that lacks money stays pending, and returns to step 4 after each block
 //!    and each collection. `receipt.rs` adds the amounts to the answers.
@@ -28,6 +29,7 @@ pub(super) mod pending;
 mod receipt;
 pub(super) mod rules;
 mod same_payment;
+mod searches;
 pub(super) mod tracing;
 mod unanswered;
 mod waiting;
@@ -167,36 +169,34 @@ impl Home {
         self.finish(step)
     }
 
-    /// Decides a transfer without details.
+    /// Approves a transfer without details on the fast path. Returns false if it needs all steps of an order.
     #[inline]
-    pub(super) fn decide_transfer(
+    pub(super) fn approve_at_once(
         &mut self,
         step: &mut Step,
         ticket: Ticket,
         request: &Request,
         deadline: Deadline,
         accounts: TransferAccounts,
-        may_borrow: &dyn Fn(Ticket) -> bool,
-    ) {
-        // The fast path of nearly all requests.
-        if self.check_home(request).is_ok()
+    ) -> bool {
+        let passes = self.check_home(request).is_ok()
             && refusal_if_malformed(request, None).is_none()
             && self.is_new_transfer(request, accounts)
             && !self.is_paused()
             && step.deferred_batch.is_none()
             && deadline > self.clock.now()
-            && self.judge().passes_at_once(request, accounts)
-        {
+            && self.judge().passes_at_once(request, accounts);
+
+        if passes {
             let seq = self.approve(step, request, None, accounts);
             self.request_reserve(step, request, accounts);
-            return self.reply_approved(step, ticket, request.wait, seq, None);
+            self.reply_approved(step, ticket, request.wait, seq, None);
         }
-
-        self.decide_as_leg(step, ticket, Leg::plain(*request, deadline), may_borrow(ticket));
+        passes
     }
 
     #[cold]
-    fn decide_as_leg(&mut self, step: &mut Step, ticket: Ticket, mut leg: Leg, may_borrow: bool) {
+    pub(super) fn decide_as_leg(&mut self, step: &mut Step, ticket: Ticket, mut leg: Leg, may_borrow: bool) {
         leg.allowance.may_borrow = may_borrow;
         let waiter = Waiter::new(ticket, 0, &leg);
         self.decide(step, &[leg], &[waiter]);
@@ -331,6 +331,11 @@ impl Home {
         // It may also be refused, which frees its reference.
         if legs.iter().flat_map(Leg::shares).any(|share| self.pending.reserved().has_reference_of(share)) {
             return Err(Attempt::NotNow(Answer::Busy));
+        }
+
+        // A stale search may have missed the payment that this order repeats, so it precedes any refusal too.
+        if self.is_stale(legs) {
+            return Err(Attempt::NeedsSearch);
         }
 
         let is_late = |leg: &Leg| leg.payment.until <= self.clock.now();

@@ -46,7 +46,12 @@ impl Repetitions {
         self.is_arriving = true;
     }
 
-    /// Records that the order of [`Repetitions::begin_arrival`] is decided or pending.
+    /// Records that an order returns from its second search, and may be a repeated one (C18).
+    pub(super) fn begin_return(&mut self) {
+        self.is_arriving = true;
+    }
+
+    /// Records that the order which has arrived or returned is decided or pending.
     pub(super) fn end_arrival(&mut self) {
         self.is_arriving = false;
     }

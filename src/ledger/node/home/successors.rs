@@ -3,8 +3,9 @@
 //!
 //! This file decides the request, `forward.rs` moves the money, and `terms.rs` dates that money. `dates.rs` passes on
 //! the expiry date, and `refills.rs` the refills. `rivals.rs` finds the cards that were replaced twice, and `lineage.rs`
-//! answers questions about a card with its predecessors.
+//! answers questions about a card with its predecessors. `changes.rs` records when those answers change.
 
+mod changes;
 mod dates;
 mod forward;
 mod lineage;
@@ -20,6 +21,7 @@ use crate::ledger::refusal::Refusal;
 use crate::ledger::requests::log_search::LogKey;
 use crate::ledger::{AccountOrder, AccountState, Grounds, Leg, Price};
 use crate::types::{AccountId, Amount};
+pub(super) use changes::LineageChanges;
 pub(super) use dates::{InheritedDate, unconfirmed_date, writes_date_of};
 pub(super) use forward::{ForwardQueue, Succession, funded_parts};
 pub(super) use lineage::CardLineage;

@@ -75,6 +75,8 @@ pub(in crate::ledger::node::home) enum Attempt {
     NotNow(Answer),
     /// The order waits for a settlement, which may bring this money or a missing account.
     Waits(Vec<Need>),
+    /// The order cannot be decided before the service has searched for it again.
+    NeedsSearch,
 }
 
 /// The entries of an approved order, which are one group.

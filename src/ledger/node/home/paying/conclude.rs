@@ -170,6 +170,10 @@ impl Home {
         number: ArrivalNumber,
         not_heard: Option<&BTreeSet<NodeId>>,
     ) {
+        if self.pending.get(number).is_none_or(|pending| pending.awaits_search) {
+            return;
+        }
+
         // The last block may have brought the account of a payee, whose part could not be opened before (A4).
         let shares = self.pending.get(number).into_iter().flat_map(|pending| pending.order.shares());
         let to_parts: Vec<_> = shares.map(|(_, share)| share.request).filter(|one| one.to.is_remote_part()).collect();
@@ -190,7 +194,9 @@ impl Home {
                 && pending.failed_rebalances >= funds_requests_max(self.local.bank.nodes().count()),
         };
 
-        match self.judge().attempt(&pending.order, waited) {
+        let is_stale = self.is_stale(&pending.order.legs);
+        let attempt = if is_stale { Attempt::NeedsSearch } else { self.judge().attempt(&pending.order, waited) };
+        match attempt {
             Attempt::Waits(needs) => {
                 let had_new_part = pending.has_new_part;
                 if let Some(not_heard) = not_heard {
@@ -207,6 +213,11 @@ impl Home {
                 } else if !had_new_part && self.pending.get(number).is_some_and(|pending| pending.has_new_part) {
                     // A block has brought the money for which the opening was delayed.
                     self.await_move(step, number, &needs);
+                }
+            }
+            Attempt::NeedsSearch => {
+                if let Some(pending) = self.pending.remove(number) {
+                    self.search_pending_again(step, pending);
                 }
             }
             // The order stays pending, for example until the next block makes room in the log.
@@ -269,6 +280,7 @@ impl Home {
                 step.actions.reply_all(waiters, &answer);
             }
             Attempt::Waits(_) => step.actions.reply_all(waiters, &Answer::Pending),
+            Attempt::NeedsSearch => self.search_again(step, order.legs.to_vec(), waiters),
         }
 
         step.repeated_ms = None;

@@ -24,6 +24,7 @@ use crate::ledger::node::home::references::Reserved;
 use crate::ledger::node::home::{ArrivalNumber, HomeAction};
 use crate::ledger::requests::answers::{Answers, Facts};
 use crate::ledger::requests::deadline::Deadline;
+use crate::ledger::requests::leg::Leg;
 use crate::ledger::requests::past::Described;
 use crate::ledger::requests::request::{Answer, Request, Ticket};
 use crate::types::{AccountId, Amount, NodeId, Seq, TransferId};
@@ -73,6 +74,8 @@ pub(in crate::ledger::node::home) struct PendingOrder {
     pub(super) has_new_part: bool,
     /// The move that the order awaits. Meanwhile the order starts no collection (S13).
     awaited: Option<AwaitedMove>,
+    /// True while the service searches for the order again. Meanwhile the order is not attempted (C18).
+    pub(super) awaits_search: bool,
 }
 
 impl PendingOrder {
@@ -136,11 +139,21 @@ impl PendingOrders {
             failed_rebalances: 0,
             has_new_part: false,
             awaited: None,
+            awaits_search: false,
         };
         self.orders.insert(number, pending);
         self.tighten_deadline(number, deadline);
         self.set_timer(number, Timer::StageEnd, stages.patience_ends);
         self.set_timer(number, Timer::Hedge, hedge_at);
+        number
+    }
+
+    /// Adds an order that waits only for its search, and has no time limits meanwhile.
+    pub(super) fn insert_for_search(&mut self, legs: Vec<Leg>) -> ArrivalNumber {
+        let never = Deadline::NEVER;
+        let limits = TimeLimits { deadline: never, stages: Stages::ending_at(never), hedge_at: never };
+        let number = self.insert(AdmittedOrder { legs: legs.into(), refunds: BTreeMap::new() }, limits);
+        self.orders.entry(number).and_modify(|pending| pending.awaits_search = true);
         number
     }
 

@@ -13,10 +13,9 @@ use super::conclude::CompleteCollection;
 use super::pending::PendingOrder;
 use crate::ledger::node::effect::Effect;
 use crate::ledger::node::home::schedules::Timing;
-use crate::ledger::node::home::successors::last_successor;
 use crate::ledger::node::home::{ArrivalNumber, Home, HomeAction, Step};
 use crate::ledger::refusal::Refusal;
-use crate::ledger::{Answer, Block, Deadline, Request, Split, Ticket};
+use crate::ledger::{Answer, Deadline, Request, Split, Ticket};
 use crate::types::{FurtherUnit, NodeId, Seq};
 
 /// Delay in milliseconds from which a deadline that is noticed late shows that the node has stalled.
@@ -215,7 +214,13 @@ impl Home {
 
     /// Refuses the pending orders whose deadlines have passed.
     pub(in crate::ledger::node::home) fn refuse_late(&mut self, step: &mut Step) {
-        while let Some(PendingOrder { order, mut waiters, deadline, .. }) = self.pending.pop_overdue(self.clock.now()) {
+        while let Some(pending) = self.pending.pop_overdue(self.clock.now()) {
+            if self.is_stale(&pending.order.legs) {
+                self.search_pending_again(step, pending);
+                continue;
+            }
+            let PendingOrder { order, mut waiters, deadline, .. } = pending;
+
             // A copy that has waited until the deadline gets a new refusal, which callers must tell from a repeated one.
             let is_given_up = deadline == Deadline::PASSED;
             for waiter in &mut waiters {
@@ -237,26 +242,6 @@ impl Home {
     pub(in crate::ledger::node::home) fn reject_pending_in_unit(&mut self, step: &mut Step, further: FurtherUnit) {
         let of_unit = self.pending.numbers_with(|share| further.covers(share.request.from));
         step.actions.reply_all(&self.pending.remove_all(of_unit), &Answer::Busy);
-    }
-
-    /// Answers "busy" to the pending requests out of the cards that other sites make successors in a block (C12).
-    ///
-    /// Such a request may repeat a payment of the replaced card, and only its retry is compared with those payments.
-    pub(in crate::ledger::node::home) fn reject_pending_of_successors(&mut self, step: &mut Step, block: &Block) {
-        let local = &self.local;
-        if self.pending.len() == 0 || !local.encumbrances.has_successors() {
-            return;
-        }
-
-        let mut cards = BTreeSet::new();
-        for (entry, _, details) in block.entries() {
-            if entry.origin != local.me && details.is_some_and(|details| details.successor.is_some()) {
-                cards.extend(last_successor(local, entry.operation.account()));
-            }
-        }
-
-        let of_cards = self.pending.numbers_with(|share| cards.contains(&share.request.from.whole()));
-        step.actions.reply_all(&self.pending.remove_all(of_cards), &Answer::Busy);
     }
 }
 

@@ -3,6 +3,7 @@ mod last_period;
 mod packs;
 mod renewal;
 mod replacement;
+mod stale_searches;
 mod timing;
 
 use std::collections::BTreeSet;

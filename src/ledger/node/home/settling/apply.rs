@@ -129,7 +129,6 @@ impl Home {
         let paid_elsewhere = self.references.learn_references(&self.local, self.pending.reserved(), block);
         self.answer_paid_elsewhere(&mut step, &paid_elsewhere);
         self.references.learn_refunds(&self.local, block);
-        self.reject_pending_of_successors(&mut step, block);
 
         // Forward the money of replaced cards now, so that pending payments of their successors can use it (C2).
         self.forwarding.note_replaced_debtors(&self.local, block);
@@ -171,6 +170,7 @@ impl Home {
         self.local.book.add_accounts(&self.local.bank);
         let opened = self.apply_entries(block);
         self.credit_new_money(block);
+        self.lineage_changes.note_block(&self.local, block);
 
         if !self.local.bank.schedules().is_empty() {
             self.apply_to_schedules(block);

@@ -127,7 +127,11 @@ fn a15_a_plain_transfer_overdraws_if_its_client_may_borrow() {
     for (may_borrow, outcome) in [(true, "approved"), (false, "insufficient_funds")] {
         let mut site = site().connected();
         let request = site.request(EMPTY, "shop@A", 5);
-        drop(site.home.submit_borrowing([(ticket(0), request, Deadline::NEVER)], &|_| may_borrow));
+        drop(site.home.submit_borrowing(
+            [(ticket(0), request, Deadline::NEVER)],
+            &|_| may_borrow,
+            crate::ledger::SearchStamp::NEVER_STALE,
+        ));
         assert_eq!(outcomes(&site.collect_from_all()), [outcome]);
     }
 }

@@ -44,13 +44,13 @@ fn c9_the_successor_gets_the_later_date_at_once_at_any_site() {
     }
 }
 
-const BLANK: &str = "gift-3@A";
+pub(super) const BLANK: &str = "gift-3@A";
 
 /// The date that the rule gives to an account which is opened at `NOON`.
 const TERM: End = End::At(NOON + DAY_MS + DAY_MS / 2);
 
 /// Runs a test in which `OLD` expires at `END`, and `BLANK` has just been opened.
-fn run_with_blank_card(test: impl Fn(&mut Sites)) {
+pub(super) fn run_with_blank_card(test: impl Fn(&mut Sites)) {
     run(|sites| {
         assert_eq!(send(at(sites, "A", NOON), order(100, BLANK, None)), "approved");
         end_first_card(sites);
@@ -411,17 +411,5 @@ fn c12_money_that_is_forwarded_after_a_sale_makes_no_merger_of_a_settled_replace
 
         let predecessors = sites.running("A").predecessors(account(BLANK));
         assert!(predecessors.len() == 1 && !predecessors[0].is_merged_in_log, "{predecessors:?}");
-    });
-}
-
-#[test]
-fn c12_an_order_that_waits_when_its_payer_turns_out_to_be_a_successor_must_be_retried() {
-    run_with_blank_card(|sites| {
-        assert_eq!(send(at(sites, "C", NOON), replace(2, "gift-1..A@C", BLANK)), "approved");
-        assert_eq!(pay(at(sites, "A", NOON), 3, BLANK, 5, Details::default()), "");
-
-        sites.settle(&["C"]);
-        assert_eq!(outcomes(&sites.catch_up("A")), ["Busy"]);
-        assert_eq!(pay(at(sites, "A", NOON), 3, BLANK, 5, Details::default()), "approved");
     });
 }
