@@ -16,6 +16,7 @@ from pathlib import Path
 from random import Random
 
 from cluster import HEAD_OFFICE, PATIENCE, SITES, VOTERS, Cluster
+from desk import Desk
 from faults import FAULTS
 from judge import Entry, judge, read_export
 from messages import Pool
@@ -58,7 +59,8 @@ class Campaign:
         """Sells under faults, and returns the ledger without the opening balances."""
         await self.cluster.start()
         await self.start_drivers()
-        tills = [till for site in SITES for till in await self.connect_tills(site)]
+        desk = Desk(self.cluster, self.random)
+        tills = [till for site in SITES for till in await self.connect_tills(site, desk)]
 
         async with asyncio.TaskGroup() as tasks:
             readers = [tasks.create_task(driver.read_results()) for driver in self.drivers.values()]
@@ -80,14 +82,14 @@ class Campaign:
             self.drivers["typescript"] = Driver()
             await self.drivers["typescript"].start("node", HERE / "driver.mjs", self.options.typescript)
 
-    async def connect_tills(self, site: str) -> list[Till]:
+    async def connect_tills(self, site: str, desk: Desk) -> list[Till]:
         token = self.cluster.tokens[site]
         is_current = not self.options.old_node
 
         def tills(name: str, client: Client, count: int, is_client_current: bool = True) -> list[Till]:
             are_both_current = is_current and is_client_current
             features = {"can_give_up": are_both_current, "sends_metadata": are_both_current, "names_payer": is_current}
-            return [Till(name, site, client, self.journal, self.random, **features)] * count
+            return [Till(name, site, client, desk, self.journal, self.random, **features)] * count
 
         connected = []
         for name, sends_ids in ("references", False), ("ids", True):

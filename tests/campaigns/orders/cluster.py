@@ -15,6 +15,8 @@ HEAD_OFFICE = "hq"
 VOTERS = (HEAD_OFFICE, "east", "west")
 SHOP = "north"
 SITES = (*VOTERS, SHOP)
+DESK = "desk"
+"""The client that issues and replaces cards."""
 CARDS = {site: [f"card-{number}@{site}" for number in range(40)] for site in SITES}
 PATIENCE = 120
 """Seconds after which a cluster without faults must have done what it was asked."""
@@ -103,6 +105,11 @@ class Cluster:
             if site != HEAD_OFFICE:
                 lines += [f'at = "{site}"', "till = true"]
             lines += [f'debit = ["card-*@*", "sales@{site}", "cash@{site}"]', f'tokens = ["{token["fingerprint"]}"]']
+
+        token = await self.run("certs token")
+        self.tokens[DESK] = token["token"]
+        lines += [f"[client.{DESK}]", f'tokens = ["{token["fingerprint"]}"]']
+        lines += [f'{permission} = ["card-*@*"]' for permission in ("open", "freeze", "debit")]
         access.write_text("\n".join(lines) + "\n")
 
     async def start_voter(self, site: str) -> None:

@@ -1,6 +1,7 @@
 """Compares what tills were told with the settled ledger (rule R20).
 
-Each attempt of an order may have another id, so the judge finds an order's entries by reference and payer.
+Each attempt of an order may have another id, so the judge finds an order's entries by reference and payer. A retry may
+also have another card, so each customer counts by her first number.
 """
 
 import json
@@ -9,7 +10,7 @@ from collections import defaultdict
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 
-from orders import Approved, Attempt, Json, Order, Refused
+from orders import Approved, Attempt, Json, Order, Refused, first_number
 
 
 @dataclass(frozen=True)
@@ -37,7 +38,7 @@ class Violation:
 
 
 def read_export(lines: Iterable[str]) -> Iterator[Entry]:
-    """Yields the payments and holds in a file of `paxbank export`, without moves between an account's sites."""
+    """Yields the payments and holds in a file of `paxbank export`, without moves between a customer's balances."""
     for line in lines:
         previous: Json = {}
         for fields in json.loads(line).get("entries", ()):
@@ -60,8 +61,8 @@ def read_export(lines: Iterable[str]) -> Iterator[Entry]:
 
 
 def account_of(site_balance: str) -> str:
-    """Returns `card@east` for `card..east@west`, which is that card's balance in the west."""
-    return re.sub(r"\.\.(.+)@.+", r"@\1", site_balance)
+    """Returns `card@east` for `card..east@west`, which is that card's balance in the west, and for its successor."""
+    return first_number(re.sub(r"\.\.(.+)@.+", r"@\1", site_balance))
 
 
 def judge(orders: list[Order], ledger: Iterable[Entry]) -> list[Violation]:

@@ -39,7 +39,7 @@ class Attempt:
 
 @dataclass(eq=False)
 class Order:
-    """One intention of a customer, however many attempts it takes."""
+    """One intention of a customer, however many attempts it takes. Her cards have their first numbers here."""
 
     kind: Kind
     reference: str
@@ -60,6 +60,7 @@ class Order:
     attempts: list[Attempt] = field(default_factory=list)
     was_double_click: bool = False
     was_given_up: bool = False
+    was_retried_with_new_card: bool = False
     metadata: list[Json] = field(default_factory=list)
     """The metadata of each attempt that could pay. Empty if the order has none."""
 
@@ -95,9 +96,18 @@ class Request:
         return {"transfers": self.rows, "together": self.together} if self.path == "batches" else self.rows[0]
 
 
-def request_for(orders: list[Order], names_payer: bool) -> Request:
+def new_number(card: str) -> str:
+    """Returns the card that replaces `card-7@east`, which is `card-7-new@east`."""
+    return card.replace("@", "-new@")
+
+
+def first_number(card: str) -> str:
+    return card.replace("-new@", "@")
+
+
+def request_for(orders: list[Order], names_payer: bool, lost_cards: set[str]) -> Request:
     """Returns a single request or a batch. With `names_payer`, a refund by reference has `from`."""
-    rows = [row_of(order, names_payer) for order in orders]
+    rows = [with_new_numbers(row_of(order, names_payer), lost_cards) for order in orders]
     first = orders[0]
     if len(orders) > 1:
         return Request("batches", rows, together=bool(first.group))
@@ -120,6 +130,14 @@ def row_of(order: Order, names_payer: bool) -> Json:
         if names_payer and not order.by_id:
             row["from"] = one_or_list(order.of.payers)
     return row
+
+
+def with_new_numbers(row: Json, lost_cards: set[str]) -> Json:
+    def renumber(accounts: str | list[str]) -> str | list[str]:
+        cards = [accounts] if isinstance(accounts, str) else accounts
+        return one_or_list([new_number(card) if card in lost_cards else card for card in cards])
+
+    return row | {side: renumber(row[side]) for side in ("from", "to") if side in row}
 
 
 def one_or_list(accounts: list[str]) -> str | list[str]:

@@ -8,7 +8,8 @@ from orders import Order, Refused
 
 EXAMPLES_OF_A_KIND = 5
 SITUATIONS = (
-    "payment", "hold", "charge", "refund", "void", "several payers", "group", "double click", "insufficient_funds"
+    "payment", "hold", "charge", "refund", "void", "several payers", "group", "double click", "new card",
+    "insufficient_funds",
 )  # fmt: skip
 
 
@@ -55,6 +56,8 @@ def situations_of(order: Order) -> Iterator[str]:
         yield "group"
     if order.was_double_click:
         yield "double click"
+    if order.was_retried_with_new_card:
+        yield "new card"
 
 
 def print_counts(title: str, counts: Counter[str]) -> None:

@@ -107,6 +107,16 @@ class JudgeTest(unittest.TestCase):
         lines = ['{"format": 12}', json.dumps({"entries": entries})]
         self.assertEqual(list(read_export(lines)), [Entry("a", "17", "ann@east", "shop@west", 30)])
 
+    def test_a_customer_counts_by_her_first_number(self) -> None:
+        sale = {"to": "shop", "amount": 30, "reference": "17"}
+        entries = [
+            sale | {"id": "a", "from": "ann@east"},
+            {"id": "f", "from": "ann@east", "to": "ann-new@east", "amount": 50, "replaces": "ann@east"},
+            sale | {"id": "b", "from": "ann-new..east@west"},
+        ]
+        ledger = list(read_export([json.dumps({"entries": entries})]))
+        self.expect([replace(SALE, payers=["ann@east"])], ledger, "paid twice")
+
     def test_the_entries_of_a_refund_to_several_payers_are_one_payment(self) -> None:
         refund = {"from": "shop", "amount": 30, "refund_of": "a"}
         entries = [refund | {"id": "v", "to": "ann", "reference": "18"}, refund | {"id": "w", "to": "bob"}]

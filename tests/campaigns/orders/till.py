@@ -12,7 +12,16 @@ from dataclasses import dataclass, field, replace
 from random import Random
 
 from cluster import CARDS, HEAD_OFFICE, PATIENCE, SITES
-from orders import Kind, Order, Refused, Request, request_for
+from desk import Desk
+from orders import (
+    Approved,
+    Kind,
+    Order,
+    Refused,
+    Request,
+    request_for,
+    with_new_numbers,
+)
 
 from clients import Client
 
@@ -28,6 +37,7 @@ class Journal:
     last_number: int = 0
     receipt: str = ""
     cards_on_receipt: set[str] = field(default_factory=set)
+    lost_cards: set[str] = field(default_factory=set)
 
     def longest_wait(self) -> float:
         """Returns the age of the oldest undecided request, in seconds."""
@@ -51,6 +61,7 @@ class Till:
     name: str
     site: str
     client: Client
+    desk: Desk
     journal: Journal
     random: Random
     can_give_up: bool
@@ -58,7 +69,7 @@ class Till:
     sends_metadata: bool
 
     async def serve_customer(self) -> None:
-        [visit] = self.random.choices([self.sell, self.hold_and_charge, self.sell_many], [7, 2, 1])
+        [visit] = self.random.choices([self.sell, self.hold_and_charge, self.sell_many, self.lose_card], [7, 2, 1, 1])
         await visit()
 
     async def sell(self) -> None:
@@ -88,6 +99,38 @@ class Till:
         await self.place(sales)
         await asyncio.gather(*map(self.follow_up, sales))
 
+    async def lose_card(self) -> None:
+        """Serves a customer whose card is replaced while the till repeats her orders with the new number."""
+        card = await self.desk.issue(self.choose_home())
+        await self.place([Order("payment", self.journal.new_reference(), [f"cash@{self.site}"], [card], 300)])
+
+        kind: Kind = "hold" if self.chance(0.25) else "payment"
+        count = 1 if kind == "hold" else self.random.choice([1, 1, 2])
+        orders = [self.new_order(kind, [card]) for _ in range(count)]
+        if count > 1 and self.chance(0.5):
+            for order in orders:
+                order.group = orders
+        request = await self.place(orders)
+        if not all(order.is_approved for order in orders):
+            return
+
+        retry = replace(request, rows=[with_new_numbers(row, {card}) for row in request.rows], may_overlap=False)
+        delays = [self.random.uniform(0, span) for span in (0.02, 0.1, 0.5)]
+        await asyncio.gather(self.desk.replace(card), *(self.retry_after(delay, retry, orders) for delay in delays))
+        self.journal.lost_cards.add(card)
+
+        sale = self.new_order("payment", [card])
+        await self.place([sale])
+        await self.follow_up(self.random.choice([sale, *(order for order in orders if kind == "payment")]))
+
+    async def retry_after(self, delay: float, request: Request, orders: list[Order]) -> None:
+        """Repeats approved orders with a new card. Until its site knows the replacement, that card just lacks funds."""
+        await asyncio.sleep(delay)
+        for order, attempt in zip(orders, await self.client.send(request, 0), strict=True):
+            if isinstance(attempt.answer, Approved) or attempt.answer == Refused("conflict"):
+                order.attempts.append(attempt)
+                order.was_retried_with_new_card = True
+
     async def follow_up(self, sale: Order) -> None:
         if not sale.is_approved:
             await self.top_up(sale)
@@ -110,9 +153,9 @@ class Till:
         reference = self.journal.new_reference()
         await self.place([Order("refund", reference, sale.payees, sale.payers, amount, of=sale, by_id=by_id)])
 
-    async def place(self, orders: list[Order]) -> None:
-        """Sends one request for the orders. An impatient customer clicks again while it has no answer."""
-        request = request_for(orders, self.names_payer)
+    async def place(self, orders: list[Order]) -> Request:
+        """Sends one request for the orders, and returns it. An impatient customer clicks again while it has no answer."""
+        request = request_for(orders, self.names_payer, self.journal.lost_cards)
         request.may_overlap = self.can_give_up and self.chance(0.5)
         began = time.monotonic()
         self.journal.open_since.append(began)
@@ -131,6 +174,7 @@ class Till:
             order.was_double_click = len(clicks) > 1
         self.journal.orders += orders
         self.journal.open_since.remove(began)
+        return request
 
     async def click(self, request: Request, orders: list[Order], tagged: list[Order]) -> None:
         """Repeats a request until a single response decides all of its orders, and records every response."""
@@ -158,8 +202,11 @@ class Till:
 
     def choose_cards(self, count: int) -> list[str]:
         """Returns cards of one home, so that a single site can decide for all of them."""
+        return self.random.sample(CARDS[self.choose_home()], count)
+
+    def choose_home(self) -> str:
         is_visitor = self.site == HEAD_OFFICE or self.chance(0.4)
-        return self.random.sample(CARDS[self.random.choice(SITES) if is_visitor else self.site], count)
+        return self.random.choice(SITES) if is_visitor else self.site
 
     def chance(self, probability: float) -> bool:
         return self.random.random() < probability
