@@ -157,6 +157,7 @@ pub(crate) use paying::sending::{SendEvent, Sent};
 pub(crate) use paying::transfers::AccountRequest;
 #[cfg(feature = "cli")]
 pub(crate) use reading::clearing::{ClearingLine, ClearingQuery};
+pub(crate) use reading::closures::AcceptedClosures;
 pub use reading::findings::Findings;
 #[cfg(feature = "cli")]
 pub(crate) use reading::journal::{Coverage, GUESSED_TIME, MovementPages};

@@ -21,8 +21,8 @@ use crate::actors::board::{Absences, Board, Halted, Relayed, Serve};
 use crate::actors::index::{IndexPort, ReadPast};
 use crate::actors::ledger::{KeepBankFacts, ShareTime};
 use crate::actors::liaison::ToShopNetwork;
+use crate::client::{AcceptedClosures, PeriodReport, ReportQuery};
 use crate::client::{Client, ClientError, Payer};
-use crate::client::{PeriodReport, ReportQuery};
 use crate::ledger::home::SavedTime;
 use crate::ledger::{Block, Genesis};
 pub use crate::output::json::event::{PaymentEvent, PaymentFeed};
@@ -267,7 +267,7 @@ pub async fn outcome(bank: &Client, id: TransferId, payer: AccountId, within: Du
 /// # Errors
 /// No node could be reached.
 pub async fn report(bank: &Client, query: &ReportQuery, within: Duration) -> Result<PeriodReport, ClientError> {
-    Ok(bank.settled_report(query, &[], within).await?.told)
+    Ok(bank.settled_report(query, &AcceptedClosures::default(), within).await?.told)
 }
 
 /// Makes a Board remember up to which time each log is settled (V11), in memory. It also needs [`share_time`].

@@ -18,6 +18,7 @@ pub use super::envelope::{Call, Reply};
 pub(crate) use super::failure::FailureFact;
 pub use super::failure::{Failure, FailureCode};
 use super::frame::FrameLimits;
+pub(crate) use super::gaps::ClosedAdvice;
 pub use super::gaps::Gaps;
 pub use super::genesis::{GENESIS_PAGE_MAX, GenesisPage};
 pub use super::journal::{JournalCall, JournalCursor, JournalPage, Movement, MovementKind};

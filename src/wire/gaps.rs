@@ -40,13 +40,22 @@ pub struct Gaps {
     /// The shops in `not_heard` that have stopped with everything settled. They may have restarted offline (V10).
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub closed: BTreeSet<NodeId>,
-    /// True if the reader is a command that would accept the closed shops with `--closed`.
+    /// The advice about the closed shops, if the reader is a command that could accept them.
     #[serde(skip)]
-    pub(crate) can_accept_closed: bool,
+    pub(crate) closed_advice: Option<ClosedAdvice>,
     /// The node reaches no majority, so no block settles its own entries either.
     pub is_cut_off: bool,
     /// The node knows that it lacks blocks, or has not caught up since its start.
     pub is_behind: bool,
+}
+
+/// The next step for a user whose books lack closed shops.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum ClosedAdvice {
+    /// Pass `--closed` or `--closed-within`.
+    Accept,
+    /// Wait for the shops, because they have been off for longer than `--closed-within` allows.
+    Repeat,
 }
 
 impl Gaps {
@@ -142,12 +151,16 @@ impl Gaps {
 
     fn text_about_closed_shops(&self) -> String {
         let stopped = format!("{} stopped with everything settled", nodes_text(&self.closed));
-        if !self.can_accept_closed {
-            return stopped;
-        }
-
         let sites = self.closed.iter().map(|site| site.as_str()).collect::<Vec<_>>().join(",");
-        format!("{stopped}, so add --closed {sites} if nothing was sold there since")
+        match self.closed_advice {
+            None => stopped,
+            Some(ClosedAdvice::Accept) => format!(
+                "{stopped}, so add --closed {sites} if nothing was sold there since, or --closed-within in a nightly job"
+            ),
+            Some(ClosedAdvice::Repeat) => format!(
+                "{stopped}, but earlier than --closed-within allows, so repeat the command after the next opening"
+            ),
+        }
     }
 
     fn text_about_links(&self, node: NodeId, unlinked: &BTreeSet<NodeId>) -> String {

@@ -48,20 +48,19 @@ impl Heights {
         self.0.values().filter(|status| at.is_none_or(|at| at == status.node)).max_by_key(rank)
     }
 
-    /// Adds to `status` what other voters know about settled logs: their marks and farewells if its chain includes
-    /// theirs, and any later contact with a shop that it considers closed.
+    /// Adds to `status` what other voters know about settled logs: their later contacts with absent sites, and their
+    /// marks and farewells if its chain includes theirs (V10, V11).
     pub(super) fn add_settled_times(&self, status: &mut Status) {
+        let absent = status.unlinked_sites();
         let voters: Vec<_> = self.0.values().filter(|other| !status.is_shop(other.node)).collect();
-        for other in voters {
+        for other in &voters {
             let is_included = other.height <= status.height;
-            for (site, peer) in &mut status.peers {
-                if let (Some(known), Some(last)) = (&mut peer.last_heard, other.last_heard(*site))
-                    && last.at_ms > known.at_ms
-                    && last.is_closed != known.is_closed
-                    && (is_included || !last.is_closed)
-                {
-                    *known = last;
-                }
+
+            // A voter that is catching up may lack the block which shows that the shop has run since its farewell.
+            let has_valid_farewells = is_included && other.state == State::Ready;
+            for (site, peer) in status.peers.iter_mut().filter(|(site, _)| absent.contains(site)) {
+                let contact = other.last_heard(*site).filter(|last| has_valid_farewells || !last.is_closed);
+                peer.last_heard = peer.last_heard.max(contact);
             }
 
             if is_included && let (Some(levels), Some(others)) = (&mut status.levels, &other.levels) {
@@ -71,14 +70,27 @@ impl Heights {
                 }
             }
         }
+
+        // A site that is connected to any voter is running.
+        for site in voters.iter().flat_map(|other| &other.peers_up) {
+            if let Some(last) = status.peers.get_mut(site).and_then(|peer| peer.last_heard.as_mut()) {
+                last.is_closed = false;
+            }
+        }
     }
 
     /// Returns the median of the voters' clocks, so that one wrong clock among three changes nothing.
-    pub(super) fn voters_clock_ms(&self) -> Option<u64> {
+    fn voters_clock_ms(&self) -> Option<u64> {
         let voters = self.0.values().filter(|status| !status.is_shop(status.node));
         let mut clocks_ms: Vec<_> = voters.filter_map(|status| status.clock_ms).collect();
         clocks_ms.sort_unstable();
         clocks_ms.get(clocks_ms.len() / 2).copied()
+    }
+
+    /// Returns the latest of a node's time, the voters' and the client's. A node whose own clock is slow would consider
+    /// a period running, and date its next sale into it.
+    pub(super) fn latest_clock_ms(&self, status: &Status, client_ms: u64) -> u64 {
+        status.clock_ms.into_iter().chain(self.voters_clock_ms()).fold(client_ms, u64::max)
     }
 
     /// Returns false for a node with a slow clock, which dates the marks of all sites too early (V11).

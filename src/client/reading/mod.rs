@@ -21,6 +21,7 @@ mod turnover;
 mod chain_gaps;
 #[cfg(feature = "cli")]
 pub(super) mod clearing;
+pub(super) mod closures;
 mod heights;
 mod in_time;
 #[cfg(feature = "cli")]

@@ -104,7 +104,8 @@ impl Client {
         Ok(status)
     }
 
-    async fn status_with_marks(
+    /// Returns the status of a node, with all that `heights` knows about settled logs and the time.
+    pub(super) async fn status_with_marks(
         &self,
         node: NodeId,
         heights: &Heights,
@@ -113,8 +114,7 @@ impl Client {
         let mut status = self.status_of(node, within).await?;
         heights.add_settled_times(&mut status);
 
-        // A node whose own clock is slow would consider a period running, and date its next sale into it.
-        status.clock_ms = status.clock_ms.max(heights.voters_clock_ms()).max(Some(self.now_ms()));
+        status.clock_ms = Some(heights.latest_clock_ms(&status, self.now_ms()));
         Ok(status)
     }
 }

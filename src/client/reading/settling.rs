@@ -6,11 +6,12 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
+use super::closures::AcceptedClosures;
 use crate::client::{
     AccountsQuery, Client, ClientError, FromNode, Gaps, PeriodReport, ReadLevel, ReportQuery, millis, moment_after,
 };
 use crate::types::{Height, NodeId};
-use crate::wire::client::{CallBody, FailureCode, ReplyBody, State};
+use crate::wire::client::{CallBody, ClosedAdvice, FailureCode, ReplyBody, State};
 
 /// The result of settling before a read.
 pub(crate) struct PriorSettlement {
@@ -24,6 +25,8 @@ pub(crate) struct PriorSettlement {
     closed: BTreeSet<NodeId>,
     /// The sites among them that the caller knows to have stayed closed.
     accepted: BTreeSet<NodeId>,
+    /// The advice about the other closed shops.
+    advice: ClosedAdvice,
 }
 
 impl PriorSettlement {
@@ -41,7 +44,7 @@ impl PriorSettlement {
         let is_only_absent = |site: &NodeId| !all.waiting.contains(site) && !all.replaying.contains(site);
         all.not_heard.retain(|site| !(self.accepted.contains(site) && is_only_absent(site)));
         all.closed = all.not_heard.intersection(&self.closed).copied().filter(is_only_absent).collect();
-        all.can_accept_closed = !all.closed.is_empty();
+        all.closed_advice = (!all.closed.is_empty()).then_some(self.advice);
 
         // The node may have reconnected since, but its chain need not have the other logs yet.
         all.is_behind |= self.was_skipped && all == Gaps::default();
@@ -54,24 +57,24 @@ impl Client {
     pub(crate) async fn settled_report(
         &self,
         query: &ReportQuery,
-        stayed_closed: &[NodeId],
+        closures: &AcceptedClosures,
         within: Duration,
     ) -> Result<FromNode<PeriodReport>, ClientError> {
-        let settlement = self.settle_for_period(&query.period_ms, query.unsettled, stayed_closed, within).await?;
+        let settlement = self.settle_for_period(&query.period_ms, query.unsettled, closures, within).await?;
         let mut report = self.report(query, within).await?;
         settlement.add_gaps(&mut report.told.gaps, report.told.height);
         Ok(report)
     }
 
     /// Settles the logs of all reachable sites, at the client's own site or else at any node. Returns at once without a
-    /// quorum. The shops in `stayed_closed` are no gaps if they have stopped with everything settled.
+    /// quorum. The closed shops that `closures` accepts are no gaps.
     ///
     /// A settlement that fails is no error, because the settled books can still be read.
     pub(crate) async fn settle_for_period(
         &self,
         period_ms: &Range<u64>,
         at_own_site: bool,
-        stayed_closed: &[NodeId],
+        closures: &AcceptedClosures,
         within: Duration,
     ) -> Result<PriorSettlement, ClientError> {
         let at = if at_own_site { Some(self.own_site(within).await?) } else { None };
@@ -84,11 +87,6 @@ impl Client {
             (None, Some(node)) => self.status_of(node, within).await?,
             (None, None) => self.status_of(self.own_site(within).await?, within).await?,
         };
-        heights.add_settled_times(&mut status);
-
-        let closed: BTreeSet<_> = status.unlinked_sites().into_iter().filter(|site| status.is_closed(*site)).collect();
-        let accepted = stayed_closed.iter().copied().filter(|site| closed.contains(site)).collect();
-        let unsettled = &status.sites_unsettled_before(period_ms.end) - &accepted;
 
         let can_settle = status.state == State::Ready && status.can_settle();
         let (height, not_heard) = if can_settle {
@@ -96,15 +94,25 @@ impl Client {
                 Ok(collected) => collected,
                 // This client may neither read an account nor settle.
                 Err(error) if error.has_code(FailureCode::BadCall) => (status.height, BTreeSet::new()),
-                Err(_) => (status.height, unsettled.clone()),
+                Err(_) => (status.height, status.homes.keys().copied().collect()),
             }
         } else {
             (status.height, status.unlinked_sites())
         };
 
+        // The books are read at this height or later, so the farewells count even if a voter was a block ahead.
+        status.height = status.height.max(height);
+        heights.add_settled_times(&mut status);
+        status.clock_ms = Some(heights.latest_clock_ms(&status, self.now_ms()));
+
+        let closed = status.unlinked_sites().into_iter().filter(|site| status.is_closed(*site)).collect();
+        let accepted = closures.shops_in(&status, period_ms.end);
+        let advice = if closures.within.is_some() { ClosedAdvice::Repeat } else { ClosedAdvice::Accept };
+
+        let unsettled = &status.sites_unsettled_before(period_ms.end) - &accepted;
         let missed = &not_heard & &unsettled;
         let was_skipped = !can_settle && !unsettled.is_empty();
-        Ok(PriorSettlement { height, missed, was_skipped, closed, accepted })
+        Ok(PriorSettlement { height, missed, was_skipped, closed, accepted, advice })
     }
 
     /// Makes a node collect all logs. Returns the height of its chain, and the sites that did not respond.

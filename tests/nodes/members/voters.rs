@@ -1,5 +1,6 @@
 //! Tests of a bank with named voters, and with sites that have no vote and are switched off (V1 to V9).
 
+mod closed;
 mod lost_blocks;
 mod night;
 mod restored;

@@ -26,7 +26,10 @@ async fn no_row_is_sent_while_an_offline_site_may_have_loaded_a_card_or_lent_to_
     succeeds(&bank, "transfer bob@A sales@C 15 --at C --alone").await;
 
     let run = run_of(&bank, "old@A,new@B\nbob@A,newer@B");
-    for flags in ["", " --together", " --window 9", " --closed B"] {
+    for flags in ["", " --together", " --window 9", " --closed C", " --closed-within 1y"] {
+        let preview = succeeds(&bank, &format!("{run}{flags} --dry-run")).await;
+        assert_eq!((column(&preview, "held_back"), &preview["held_back"]), (json!([true, true]), &json!(2)), "{flags}");
+
         let held_back = ends(&bank, 3, &format!("{run}{flags}")).await;
         assert_eq!(held_back["not_sent"], 2, "{held_back}");
         assert!(held_back.to_string().contains("C is unreachable, and may have loaded"), "{held_back}");
@@ -42,12 +45,13 @@ async fn no_row_is_sent_while_an_offline_site_may_have_loaded_a_card_or_lent_to_
 
     // A retry still reports the rows as paid, but cannot check them.
     set_line(&bank, false).await;
-    assert_eq!(ends(&bank, 3, &run).await["paid_before"], 2);
-    assert_eq!(succeeds(&bank, &format!("{run} --closed C")).await["paid_before"], 2);
+    for flags in ["", " --closed C"] {
+        assert_eq!(ends(&bank, 3, &format!("{run}{flags}")).await["paid_before"], 2);
+    }
 }
 
 #[tokio::test]
-async fn a_closed_site_holds_back_only_the_rows_with_known_funds_there() {
+async fn a_pay_out_waits_for_the_funds_at_an_offline_site_and_for_a_site_that_has_crashed() {
     let mut bank = bank().await;
     for card in ["old@A", "bob@A"] {
         succeeds(&bank, &format!("transfer {card} sales@C 5 --at C --wait settled")).await;
@@ -58,16 +62,15 @@ async fn a_closed_site_holds_back_only_the_rows_with_known_funds_there() {
 
     let run = run_of(&bank, "new@B,sales@B\nbob@A,sales@A\npromo@A,sales@A");
     let first = ends(&bank, 3, &format!("{run} --closed C")).await;
-    assert_eq!(column(&first, "outcome"), json!(["not_sent", "not_sent", "approved"]));
+    assert_eq!(column(&first, "outcome"), json!(["not_sent", "not_sent", "not_sent"]));
     assert_eq!(first.to_string().matches("has funds at C, which is unreachable").count(), 2, "{first}");
 
     // The run waits until the site has forwarded the money of the lost card.
     set_line(&bank, true).await;
     assert_eq!(column(&succeeds(&bank, &run).await, "amount"), json!([45, 45, 10]));
 
-    // It does not matter how the site has stopped.
     bank.kill("C").await;
-    assert_eq!(succeeds(&bank, &format!("{run}-2 --closed C")).await["approved"], 3);
+    assert_eq!(ends(&bank, 3, &format!("{run}-2 --closed C")).await["not_sent"], 3);
 }
 
 #[tokio::test]

@@ -66,7 +66,7 @@ impl ShowClearing {
 
         let client = self.nodes.client()?;
         let settlement =
-            client.settle_for_period(&query.period_ms, false, &self.closed.shops, self.deadline.deadline).await?;
+            client.settle_for_period(&query.period_ms, false, &self.closed.accepted(), self.deadline.deadline).await?;
         let mut clearing = client.clearing(&query, self.deadline.deadline).await?;
         settlement.add_gaps(&mut clearing.coverage.gaps, clearing.coverage.height);
         let gaps = clearing.coverage.gaps.as_ref();

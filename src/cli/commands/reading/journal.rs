@@ -75,7 +75,7 @@ impl WriteJournal {
 
         let client = self.nodes.client()?;
         let settlement =
-            client.settle_for_period(&query.period_ms, false, &self.closed.shops, self.deadline.deadline).await?;
+            client.settle_for_period(&query.period_ms, false, &self.closed.accepted(), self.deadline.deadline).await?;
         let mut journal = Journal::open(&client, query, self.deadline.deadline).await?;
         let coverage = journal.coverage_mut();
         settlement.add_gaps(&mut coverage.gaps, coverage.height);

@@ -45,7 +45,7 @@ With --group-by, the command prints a line of totals for each combination of val
 and the date of its sale, so a later refund changes the totals of a past period.
 
 If the list may be incomplete, a warning on stderr says why and names the sites (incomplete in JSON). With --group-by,
---closed, or both --csv and --to, the command settles first and exits as paxbank report does.
+--closed, --closed-within, or both --csv and --to, the command settles first and exits as paxbank report does.
 
 Exit status: 0 success (even if no payment matches); 2 usage error, no node has an index, or the position is beyond
 the chain; 3 no node could answer; 4 the result was printed after settling, but is incomplete.";
@@ -114,7 +114,7 @@ impl ListPayments {
 
         if let Some(group_by) = &self.group_by {
             let totals =
-                totals::read(&client, &conditions, group_by, &self.closed.shops, self.deadline.deadline).await?;
+                totals::read(&client, &conditions, group_by, &self.closed.accepted(), self.deadline.deadline).await?;
             if totals.told.lines.is_empty() && totals.told.gaps.is_none() {
                 self.warn_of_unknown_accounts(&client).await;
             }

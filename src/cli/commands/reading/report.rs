@@ -30,9 +30,9 @@ columns refills and breakage (the funds of expired accounts) work the same way, 
 
 The command first settles the payments of all reachable sites, if there is a quorum. If payments may still be missing,
 stderr says why and lists the sites (incomplete in JSON). A period that has ended is complete only if every site was
-heard after its end, by that site's clock, and a running one needs every site connected. For a shop that has stayed
-closed, use --closed. Stderr also shows the last contact with each offline site (sites_off), and the sites that had to
-estimate the time of sales (guessed_time).
+heard after its end, by that site's clock, and a running one needs every site connected. If shops are off at night,
+use --closed-within, and for a long closure --closed. Stderr also shows the last contact with each offline site
+(sites_off), and the sites that had to estimate the time of sales (guessed_time).
 
 Exit status: 0 success, 2 usage error, 3 no node could answer, 4 the report was printed, but is incomplete.";
 
@@ -99,7 +99,7 @@ impl MakeReport {
 
         let client = self.nodes.client()?;
         let FromNode { node, told: report } =
-            client.settled_report(&query, &self.closed.shops, self.deadline.deadline).await?;
+            client.settled_report(&query, &self.closed.accepted(), self.deadline.deadline).await?;
 
         let from = &self.from.text;
         let to = &self.to.text;

@@ -36,7 +36,8 @@ name that it has in the chain, such as alice..A@B.
 An entry's time is when its site approved it, by that site's clock (before format level 2, the time in its id). Dates
 are in UTC unless you give --zone. A site that was offline can still add entries to a past month, so a statement shows
 the chain height that it is based on. If it may be incomplete, a warning on stderr says why and names the sites
-(incomplete in JSON). With --closed, or both --csv and --to, the command settles first and exits as paxbank report does.
+(incomplete in JSON). With --closed, --closed-within, or both --csv and --to, the command settles first and exits as
+paxbank report does.
 
 Exit status: 0 success, 1 unknown account, 2 usage error or no node has an index, 3 no node could answer, 4 the
 statement was printed after settling, but is incomplete.";

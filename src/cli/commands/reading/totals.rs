@@ -7,21 +7,20 @@ use serde_json::Value;
 use crate::cli::commands::shared::listing::{ListFormat, report_gaps};
 use crate::cli::csv::Dialect;
 use crate::cli::{CommandFailure, Finished, Output, Report, remark};
-use crate::client::{Client, FromNode, PaymentTotals, PaymentsQuery, TotalsError, TotalsLine};
+use crate::client::{AcceptedClosures, Client, FromNode, PaymentTotals, PaymentsQuery, TotalsError, TotalsLine};
 use crate::ledger::metadata::MetadataKeys;
 use crate::output::json::{self, PaymentTotalsJson, REFUNDS_NOTICE};
 use crate::output::render::metadata_value_text;
-use crate::types::NodeId;
 
 pub(in crate::cli::commands) async fn read(
     client: &Client,
     query: &PaymentsQuery,
     group_by: &MetadataKeys,
-    stayed_closed: &[NodeId],
+    closures: &AcceptedClosures,
     page_within: Duration,
 ) -> Result<FromNode<PaymentTotals>, CommandFailure> {
     let keys: Vec<_> = group_by.iter().collect();
-    let settlement = client.settle_for_period(&(query.from_ms..query.to_ms), false, stayed_closed, page_within).await?;
+    let settlement = client.settle_for_period(&(query.from_ms..query.to_ms), false, closures, page_within).await?;
     let mut totals = client.payment_totals(query, &keys, page_within).await.map_err(|error| match error {
         TotalsError::Client(error) => error.into(),
         error => CommandFailure::usage(error.to_string()),

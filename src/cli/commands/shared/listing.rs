@@ -9,8 +9,9 @@ use serde_json::{Value, json};
 use crate::cli::csv::Dialect;
 use crate::cli::moment::PeriodArgs;
 use crate::cli::{CommandFailure, Finished, Output, Printed, print, remark};
-use crate::client::{Client, ClientError, Coverage, Gaps, PriorSettlement};
+use crate::client::{AcceptedClosures, Client, ClientError, Coverage, Gaps, PriorSettlement};
 use crate::output::json::{GapsJson, SiteOffJson};
+use crate::types::time::parse_duration;
 use crate::types::{Height, NodeId};
 use crate::wire::client::LIST_PAGE_MAX;
 
@@ -63,17 +64,25 @@ pub(in crate::cli::commands) struct UnsettledArgs {
     pub(in crate::cli::commands) is_wanted: bool,
 }
 
-/// The flag for shops that were closed at the end of a period.
+/// The flags for shops that were closed at the end of a period.
 #[derive(Args, Clone)]
 pub(in crate::cli::commands) struct ClosedArgs {
     /// Shops that have sold nothing since they shut down. The result counts as complete without them, but only if they
     /// stopped with everything settled.
     #[arg(long = "closed", value_name = "SITE,...", value_delimiter = ',')]
-    pub(in crate::cli::commands) shops: Vec<NodeId>,
+    shops: Vec<NodeId>,
+    /// Like --closed, for each shop that shut down at most this long before the end of the period, or before now if
+    /// that is earlier. A nightly job passes just over the time from closing to midnight, such as 6h.
+    #[arg(long, value_name = "DURATION", value_parser = parse_duration)]
+    closed_within: Option<Duration>,
 }
 
 impl ClosedArgs {
-    /// Settles before a list or a statement that goes into the books: CSV of a period with an end, or any with this flag.
+    pub(in crate::cli::commands) fn accepted(&self) -> AcceptedClosures {
+        AcceptedClosures { shops: self.shops.clone(), within: self.closed_within }
+    }
+
+    /// Settles before a list or a statement that goes into the books: CSV of a period with an end, or any with a flag.
     pub(in crate::cli::commands) async fn settle_for_list(
         &self,
         client: &Client,
@@ -83,10 +92,11 @@ impl ClosedArgs {
         within: Duration,
     ) -> Result<Option<PriorSettlement>, CommandFailure> {
         let is_export = csv.is_some() && period.to.is_some();
-        if !is_export && self.shops.is_empty() {
+        let closures = self.accepted();
+        if !is_export && closures.is_empty() {
             return Ok(None);
         }
-        Ok(Some(client.settle_for_period(&period.range()?, unsettled.is_wanted, &self.shops, within).await?))
+        Ok(Some(client.settle_for_period(&period.range()?, unsettled.is_wanted, &closures, within).await?))
     }
 }
 

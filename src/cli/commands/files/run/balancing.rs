@@ -4,7 +4,7 @@
 //! site chooses by the balances: it has several payers, or one of `--up-to`, `--fill-to` and `--all`. Lines with
 //! `--alone` are sent in the same way.
 
-use std::collections::BTreeSet;
+use std::time::Duration;
 
 use clap::Args;
 
@@ -12,10 +12,11 @@ use super::conflicts::total_note;
 use super::naming::parse_name;
 use super::series::named_reference;
 use crate::cli::commands::shared::sending::{TypedAmount, parse_amount};
-use crate::client::{CheckedLeg, OneLeg, Transfer};
+use crate::client::{AcceptedClosures, CheckedLeg, OneLeg, Transfer};
 use crate::input::table::TableOptions;
 use crate::input::triplets::{Triplet, TripletLine};
 use crate::ledger::{Details, Manner, Price};
+use crate::types::time::parse_duration;
 use crate::types::{AccountId, Amount, NodeId, Unit};
 
 /// The flags that apply to each line.
@@ -31,9 +32,12 @@ pub(super) struct LineFlags {
     /// Pay everything that each payer can spend, for a file without amounts.
     #[arg(long, conflicts_with_all = ["history", "fill_to"])]
     all: bool,
-    /// With --all, the unreachable sites that have sold and loaded nothing since their last contact.
+    /// With --all, shops that have stayed off since they stopped with everything settled. They hold back no row.
     #[arg(long, value_name = "SITE,...", value_delimiter = ',', requires = "all")]
     closed: Vec<NodeId>,
+    /// Like --closed, for each shop that shut down at most this long ago, such as 6h.
+    #[arg(long, value_name = "DURATION", value_parser = parse_duration, requires = "all")]
+    closed_within: Option<Duration>,
     /// The site that approves each line that names no site, as in paxbank transfer [default: the payer's home site].
     #[arg(long, value_name = "NODE", conflicts_with = "history")]
     at: Option<NodeId>,
@@ -99,9 +103,8 @@ impl LineFlags {
         self.all && !self.up_to
     }
 
-    /// Returns the first of these sites that `--closed` does not name.
-    pub(super) fn first_open_site(&self, sites: &BTreeSet<NodeId>) -> Option<NodeId> {
-        sites.iter().copied().find(|site| !self.closed.contains(site))
+    pub(super) fn accepted_closures(&self) -> AcceptedClosures {
+        AcceptedClosures { shops: self.closed.clone(), within: self.closed_within }
     }
 
     /// Returns true if each line pays exactly its amount.

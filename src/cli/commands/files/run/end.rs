@@ -97,7 +97,7 @@ impl HeldBackReason {
         matches!(self, Self::OutOfReach(_) | Self::Unreachable(_) | Self::NotForwarded(_))
     }
 
-    fn why(self) -> String {
+    pub(super) fn why(self) -> String {
         match self {
             Self::Home(home) => format!("its home site {home} did not decide an earlier line in time"),
             Self::Account(account) => format!("an earlier line that moves money of {account} is not decided"),

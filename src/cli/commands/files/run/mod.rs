@@ -102,7 +102,8 @@ put the list in quotes: \"promo-ann@A,ann@A\". Below a header, spaces can also s
 If a site decides nothing within --deadline, its remaining lines are not sent. Neither are lines that debit an account
 which an undecided line would credit or debit, or that credit an account which it would debit. Without --window, a
 line is also held back if it needs money that an offline site has approved for an earlier line. All other lines are
-sent. With --all, no line is sent while any site is unreachable, unless you add --closed, --up-to or --alone.
+sent. With --all, no line is sent while any site is unreachable, unless you add --up-to or --alone. --closed and
+--closed-within exempt shops that have stopped with everything settled.
 
 Exit status: 0 every line is paid, 1 a line was refused or is a conflict, or --all has left money behind, 2 usage
 error or unconfirmed question, 3 no node reachable, or other lines not sent or not checked, 4 the outcome of a line is
@@ -125,7 +126,7 @@ pub(in crate::cli) struct RunFile {
     /// The home site of accounts for which the file gives none. The name of a site stays that site's own account.
     #[arg(long, value_name = "SITE")]
     home: Option<NodeId>,
-    /// Validate the file and show how it is read, which rows are paid, and its total, but send nothing.
+    /// Validate the file and show how it is read, which rows are paid or held back, and its total, but send nothing.
     #[arg(long)]
     pub(in crate::cli::commands) dry_run: bool,
     /// Confirm that other spellings of a number, such as 571 and 000571, are the references of other payments.
@@ -168,8 +169,7 @@ impl RunFile {
 
         let (checked, search) = self.check(&client, input, options, &shown).await?;
         search.warn_of_missed_sites();
-        let preview =
-            self.dry_run.then(|| Preview::new(output, self.flags.clone(), &checked.columns, &checked.skipped));
+        let preview = self.dry_run.then(|| Preview::new(output, self.flags.clone(), self.window.get(), &checked));
         let doubts = checked.doubts.clone();
         let unprotected = checked.first_unprotected();
         let total = checked.count;

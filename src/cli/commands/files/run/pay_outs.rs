@@ -5,10 +5,12 @@
 //! nothing more, so a retry looks for money that the pay-out has missed.
 
 use std::cell::RefCell;
+use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::StreamExt as _;
 use futures_util::stream::iter;
+use tokio::sync::Mutex;
 
 use super::conflicts::LOOKUPS_IN_FLIGHT;
 use super::earlier::serving_site;
@@ -25,15 +27,69 @@ use crate::wire::client::{AccountsQuery, FailureCode};
 /// The most settlements to wait for while reachable sites forward the money of a replaced card to a payer.
 const FORWARDING_SETTLEMENTS_MAX: usize = 4;
 
-/// The sites that each deciding site cannot reach, if `--closed` does not name all of them. The run does not ask again,
-/// because each further line would wait for a settlement of its own.
+/// The sites that were missing from a settlement.
+#[derive(Clone, Default)]
+struct AbsentSites {
+    unreachable: BTreeSet<NodeId>,
+    /// The shops that have stopped with everything settled, and that the user trusts to have stayed off (V10).
+    closed: BTreeSet<NodeId>,
+}
+
+impl AbsentSites {
+    /// Returns the first of these sites that may be running.
+    fn first_open(&self, sites: &BTreeSet<NodeId>) -> Option<NodeId> {
+        sites.difference(&self.closed).next().copied()
+    }
+
+    fn is_outage(&self) -> bool {
+        self.first_open(&self.unreachable).is_some()
+    }
+}
+
+/// The absent sites, by the site that decides a line.
 #[derive(Default)]
-pub(super) struct Outages(RefCell<BTreeMap<NodeId, BTreeSet<NodeId>>>);
+pub(super) struct Outages {
+    /// The result of the last settlement. After an outage, the run does not ask again, because each further line would
+    /// wait for a settlement of its own.
+    latest: RefCell<BTreeMap<NodeId, AbsentSites>>,
+    /// The result of a dry run's only settlement, or `None` if the deciding site itself is down.
+    foreseen: Mutex<BTreeMap<NodeId, Option<AbsentSites>>>,
+}
+
+impl Outages {
+    fn latest_at(&self, site: NodeId) -> AbsentSites {
+        self.latest.borrow().get(&site).cloned().unwrap_or_default()
+    }
+}
 
 impl Homes {
+    fn checks_pay_outs(&self) -> bool {
+        self.flags.must_empty_payers() && !self.flags.is_local()
+    }
+
+    /// Returns why a real run would not send a line now, if it is a pay-out that might be incomplete.
+    pub(super) async fn foresee_hold_back(&self, line: &TransferLine) -> Option<HeldBackReason> {
+        if !self.checks_pay_outs() {
+            return None;
+        }
+
+        let site = site_of(line);
+        let mut foreseen = self.outages.foreseen.lock().await;
+        let absent = match foreseen.entry(site) {
+            Entry::Occupied(entry) => entry.get().clone(),
+            Entry::Vacant(entry) => entry.insert(self.absent_from(site).await.ok()).clone(),
+        };
+        drop(foreseen);
+
+        match absent {
+            Some(absent) => self.reason_to_hold_back(line, &absent).await,
+            None => Some(HeldBackReason::Unreachable(site)),
+        }
+    }
+
     /// Ends the pay-outs that might be incomplete without sending them, and returns the other lines.
     pub(super) async fn skip_incomplete_pay_outs(&self, slice: &Slice, mut lines: Vec<usize>) -> Vec<usize> {
-        if !self.flags.must_empty_payers() || self.flags.is_local() {
+        if !self.checks_pay_outs() {
             return lines;
         }
 
@@ -42,10 +98,10 @@ impl Homes {
         let mut ends = BTreeMap::new();
         for site in unsent().map(site_of_line).collect::<BTreeSet<_>>() {
             let of_site = unsent().filter(|index| site_of_line(*index) == site);
-            match self.unreachable_from(site).await {
-                Ok(unreachable) => {
+            match self.absent_from(site).await {
+                Ok(absent) => {
                     let check = async |index: usize| {
-                        let reason = self.reason_to_hold_back(&slice.lines[index], &unreachable).await?;
+                        let reason = self.reason_to_hold_back(&slice.lines[index], &absent).await?;
                         Some((index, End::HeldBack(reason)))
                     };
                     let checked: Vec<_> = iter(of_site).map(check).buffered(LOOKUPS_IN_FLIGHT).collect().await;
@@ -82,13 +138,29 @@ impl Homes {
         }
     }
 
-    /// Settles at a site, and returns the sites whose logs it could not collect. Fails if the site itself is down.
-    async fn unreachable_from(&self, site: NodeId) -> Result<BTreeSet<NodeId>, ClientError> {
-        if let Some(unreachable) = self.outage_at(site) {
-            return Ok(unreachable);
+    /// Settles at a site, unless it has had an outage, and returns the missing sites. Fails if the site itself is down.
+    async fn absent_from(&self, site: NodeId) -> Result<AbsentSites, ClientError> {
+        let latest = self.outages.latest_at(site);
+        if latest.is_outage() {
+            return Ok(latest);
         }
 
         let node = serving_site(&self.client, site);
+        let mut absent = AbsentSites { unreachable: self.unreachable_from(node).await?, closed: BTreeSet::new() };
+        let closures = self.flags.accepted_closures();
+        if absent.is_outage() && !closures.is_empty() {
+            absent.closed = Box::pin(self.client.accepted_shops(node, &closures, self.within)).await?;
+        }
+
+        // A concurrent slice may have found an outage meanwhile.
+        if !self.outages.latest_at(site).is_outage() {
+            self.outages.latest.borrow_mut().insert(site, absent.clone());
+        }
+        Ok(absent)
+    }
+
+    /// Settles at a node, and returns the sites whose logs it could not collect.
+    async fn unreachable_from(&self, node: NodeId) -> Result<BTreeSet<NodeId>, ClientError> {
         let settled = match self.client.settle(Some(node), self.within).await {
             // A client that may not settle can still read its payers, and a fresh read settles too.
             Err(error) if error.has_code(FailureCode::BadCall) => {
@@ -97,36 +169,27 @@ impl Homes {
             settled => settled.map(|settled| settled.told),
         };
 
-        let unreachable = match settled {
-            Ok((_, unreachable)) => unreachable,
-            Err(error @ ClientError::NoNode(_)) => return Err(error),
+        match settled {
+            Ok((_, unreachable)) => Ok(unreachable),
+            Err(error @ ClientError::NoNode(_)) => Err(error),
             Err(error) => {
                 let status = self.client.status_of(node, self.within).await?;
-                match error.has_code(FailureCode::BadCall) {
+                Ok(match error.has_code(FailureCode::BadCall) {
                     true => status.unlinked_sites(),
                     false => self.search.sites().filter(|other| *other != node).collect(),
-                }
+                })
             }
-        };
-
-        if self.flags.first_open_site(&unreachable).is_some() {
-            self.outages.0.borrow_mut().insert(site, unreachable.clone());
         }
-        Ok(unreachable)
-    }
-
-    fn outage_at(&self, site: NodeId) -> Option<BTreeSet<NodeId>> {
-        self.outages.0.borrow().get(&site).cloned()
     }
 
     /// Returns why a pay-out might be incomplete. Known funds come first, because `--closed` does not help with those.
-    async fn reason_to_hold_back(&self, line: &TransferLine, unreachable: &BTreeSet<NodeId>) -> Option<HeldBackReason> {
+    async fn reason_to_hold_back(&self, line: &TransferLine, absent: &AbsentSites) -> Option<HeldBackReason> {
         for payer in line.payers() {
-            if let Some(reason) = self.missing_funds(site_of(line), payer, unreachable).await {
+            if let Some(reason) = self.missing_funds(site_of(line), payer, &absent.unreachable).await {
                 return Some(reason);
             }
         }
-        self.flags.first_open_site(unreachable).map(HeldBackReason::Unreachable)
+        absent.first_open(&absent.unreachable).map(HeldBackReason::Unreachable)
     }
 
     /// Returns a reason if `site` cannot fetch some known funds of a payer, or of the cards that the payer has replaced.
@@ -180,9 +243,10 @@ impl Homes {
     /// Returns the money that the pay-out of a line has missed, if it was made before or may have missed a site. The sum
     /// is incomplete if a site that is not closed may have more.
     async fn money_missed(&self, line: &TransferLine, receipt: &Receipt) -> Option<PayerBalance> {
+        let absent = self.outages.latest_at(site_of(line));
         if !receipt.was_paid_before() {
             // A site may have gone offline between the check and the pay-out.
-            let has_missed_site = !self.flags.is_local() && self.flags.first_open_site(&receipt.not_heard).is_some();
+            let has_missed_site = !self.flags.is_local() && absent.first_open(&receipt.not_heard).is_some();
             return has_missed_site.then(|| PayerBalance::new(Amount::ZERO, true));
         }
 
@@ -201,7 +265,7 @@ impl Homes {
 
         // The money that a list keeps for its debts is not the payee's.
         let left = money_left(&reads);
-        let is_incomplete = left.is_incomplete || self.outage_at(site_of(line)).is_some();
+        let is_incomplete = left.is_incomplete || absent.is_outage();
         Some(PayerBalance::new(left.amount.saturating_sub(uncovered), is_incomplete))
     }
 

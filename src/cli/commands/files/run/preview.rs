@@ -1,4 +1,4 @@
-//! `paxbank run --dry-run`: shows how a file is read and which rows are paid, and sends nothing.
+//! `paxbank run --dry-run`: shows how a file is read and which rows are paid or held back, and sends nothing.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -9,12 +9,12 @@ use serde_json::{Value, json};
 
 use super::balancing::LineFlags;
 use super::conflicts::{GROWN_GROUP, LOOKUPS_IN_FLIGHT};
-use super::end::request_text;
-use super::lines::TransferLine;
+use super::end::{HeldBackReason, request_text};
+use super::lines::{Checked, TransferLine};
 use super::results::BUFFER_BYTES;
 use super::slice::Homes;
+use super::unsent::Unsent;
 use crate::cli::{CommandFailure, Finished, Output, Printed, Report, print};
-use crate::input::table::{ColumnUses, SkippedRows};
 use crate::input::triplets::Triplet;
 use crate::ledger::Price;
 use crate::output::json::MetadataJson;
@@ -22,7 +22,7 @@ use crate::output::render::{metadata_text, set_amount, set_unit};
 use crate::types::text::printable;
 use crate::types::{Amount, TransferId, Unit};
 
-/// Number of lines in the preview for people, and of further conflicts. JSON has all of them.
+/// Number of lines in the preview for people, and of further conflicts and unsent lines. JSON has all of them.
 const LINES_SHOWN: u64 = 10;
 
 /// The result that the ledger has in store for a line.
@@ -30,8 +30,18 @@ enum Forecast {
     New,
     PaidBefore(TransferId),
     Conflict(String),
-    /// An earlier row of its series is a conflict.
-    HeldBack,
+    HeldBack(HeldBackReason),
+}
+
+impl Forecast {
+    /// Returns true if no payment has the line's reference.
+    fn is_unpaid(&self) -> bool {
+        matches!(self, Self::New | Self::HeldBack(_))
+    }
+
+    fn reason_to_hold_back(&self) -> Option<HeldBackReason> {
+        if let Self::HeldBack(reason) = self { Some(*reason) } else { None }
+    }
 }
 
 /// The preview of a file. It keeps no lines in memory.
@@ -45,6 +55,9 @@ pub(super) struct Preview {
     shown: u64,
     paid_before: u64,
     conflicts: u64,
+    held_back: u64,
+    /// The lines that wait for a site, and hold back the lines which depend on them.
+    unsent: Unsent,
     /// The keys of the series that have a conflict.
     ended_series: BTreeSet<u128>,
     /// The sums of the amounts, by the name of their unit.
@@ -52,7 +65,12 @@ pub(super) struct Preview {
 }
 
 impl Preview {
-    pub(super) fn new(output: Output, flags: LineFlags, columns: &ColumnUses, skipped: &SkippedRows) -> Self {
+    pub(super) fn new(
+        output: Output,
+        flags: LineFlags,
+        window: usize,
+        Checked { columns, skipped, .. }: &Checked,
+    ) -> Self {
         let text = match output {
             Output::Json => format!(
                 "{{\"dry_run\":true,\"columns\":{},\"skipped\":{},\"transfers\":[",
@@ -73,6 +91,8 @@ impl Preview {
             shown: 0,
             paid_before: 0,
             conflicts: 0,
+            held_back: 0,
+            unsent: if window == 1 { Unsent::in_order() } else { Unsent::default() },
             ended_series: BTreeSet::new(),
             totals: BTreeMap::new(),
         }
@@ -94,14 +114,22 @@ impl Preview {
         Ok(self.finish())
     }
 
-    /// Like [`Self::show`], for lines that are paid together. A group with paid rows cannot have new ones.
+    /// Like [`Self::show`], for lines that are paid together. A group with paid rows cannot have new ones, and a
+    /// group is held back as a whole.
     pub(super) async fn show_group(mut self, homes: &Homes, lines: Vec<TransferLine>) -> Finished {
         let all: Vec<_> = iter(lines).map(|line| forecast(homes, line)).buffered(LOOKUPS_IN_FLIGHT).collect().await;
-        let is_used = all.iter().any(|(_, forecast)| !matches!(forecast, Forecast::New));
+        let is_used = all.iter().any(|(_, forecast)| !forecast.is_unpaid());
+        let held_back = all.iter().find_map(|(_, forecast)| forecast.reason_to_hold_back());
 
-        for (line, forecast) in all {
-            let has_grown = is_used && matches!(forecast, Forecast::New);
-            self.add(&line, if has_grown { Forecast::Conflict(GROWN_GROUP.to_owned()) } else { forecast });
+        for (line, mut forecast) in all {
+            if is_used && forecast.is_unpaid() {
+                forecast = Forecast::Conflict(GROWN_GROUP.to_owned());
+            } else if let Some(reason) = held_back
+                && !is_used
+            {
+                forecast = Forecast::HeldBack(reason);
+            }
+            self.add(&line, forecast);
         }
         self.finish()
     }
@@ -113,11 +141,11 @@ impl Preview {
             return Finished { report: Some(report), status };
         }
 
-        let Self { paid_before, conflicts, .. } = self;
+        let Self { paid_before, conflicts, held_back, .. } = self;
         let total = |(unit, total): &(Unit, i128)| json!({ "unit": unit.name(), "total_text": total.to_string() });
         let totals: Value = self.totals.values().map(total).collect();
-        self.text
-            .push_str(&format!("],\"totals\":{totals},\"paid_before\":{paid_before},\"conflicts\":{conflicts}}}\n"));
+        let counts = format!("\"paid_before\":{paid_before},\"conflicts\":{conflicts},\"held_back\":{held_back}");
+        self.text.push_str(&format!("],\"totals\":{totals},{counts}}}\n"));
         self.flush();
         Finished { report: None, status: if self.printed == Printed::Failed { 2 } else { status } }
     }
@@ -132,7 +160,17 @@ impl Preview {
 
         let series = line.ordered_series();
         if series.is_some_and(|key| self.ended_series.contains(&key)) {
-            forecast = Forecast::HeldBack;
+            forecast = Forecast::HeldBack(HeldBackReason::FailedSeries);
+        } else if let Forecast::New = forecast
+            && let Some(reason) = self.unsent.reason_to_wait(line)
+        {
+            forecast = Forecast::HeldBack(reason);
+        }
+
+        let awaits_site = forecast.reason_to_hold_back().is_some_and(|reason| reason != HeldBackReason::FailedSeries);
+        if awaits_site {
+            self.held_back += 1;
+            self.unsent.add(line);
         }
         let is_conflict = matches!(forecast, Forecast::Conflict(_));
         if is_conflict {
@@ -142,8 +180,9 @@ impl Preview {
         self.count += 1;
         self.paid_before += u64::from(matches!(forecast, Forecast::PaidBefore(_)));
 
+        let is_notable = is_conflict && self.conflicts <= LINES_SHOWN || awaits_site && self.held_back <= LINES_SHOWN;
         match self.output {
-            Output::Human if self.count <= LINES_SHOWN || is_conflict && self.conflicts <= LINES_SHOWN => {
+            Output::Human if self.count <= LINES_SHOWN || is_notable => {
                 self.shown += 1;
                 self.text.push_str(&line_text(line, &forecast));
             }
@@ -183,13 +222,17 @@ impl Preview {
             (paid, 0) => format!(", {paid} of them paid before"),
             (paid, conflicts) => format!(", {paid} of them paid before and {conflicts} in conflict"),
         };
-        format!("{more}\n{} {payments}{sum}{used}. Nothing was sent.", self.count)
+        let held_back = match self.held_back {
+            0 => String::new(),
+            count => format!(" A real run would hold back {count} of them now."),
+        };
+        format!("{more}\n{} {payments}{sum}{used}.{held_back} Nothing was sent.", self.count)
     }
 }
 
 async fn forecast(homes: &Homes, line: TransferLine) -> (TransferLine, Forecast) {
     let forecast = match homes.look_up(&line).await {
-        None => Forecast::New,
+        None => homes.foresee_hold_back(&line).await.map_or(Forecast::New, Forecast::HeldBack),
         Some(paid) if paid.pays(&line) || paid.may_begin(&line) => Forecast::PaidBefore(paid.first().id),
         Some(paid) => Forecast::Conflict(homes.conflict_text(&line, &paid).await),
     };
@@ -207,7 +250,8 @@ fn line_text(TransferLine { triplet, details, balancing, .. }: &TransferLine, fo
             Forecast::New => None,
             Forecast::PaidBefore(id) => Some(format!(" paid before, with the id {id}")),
             Forecast::Conflict(why) => Some(format!(" conflict: {why}")),
-            Forecast::HeldBack => Some(" held back by that conflict".to_owned()),
+            Forecast::HeldBack(HeldBackReason::FailedSeries) => Some(" held back by that conflict".to_owned()),
+            Forecast::HeldBack(reason) => Some(format!(" held back: {}", reason.why())),
         },
     ];
     parts.into_iter().flatten().collect::<Vec<_>>().join(" ") + "\n"
@@ -232,7 +276,10 @@ fn line_json(
         Forecast::New => {}
         Forecast::PaidBefore(id) => json["paid_before"] = json!(id),
         Forecast::Conflict(why) => json["conflict"] = json!(why),
-        Forecast::HeldBack => json["held_back"] = json!(true),
+        Forecast::HeldBack(reason) => {
+            json["held_back"] = json!(true);
+            json["message"] = json!(reason.why());
+        }
     }
 
     set_amount(&mut json, "amount", amount);

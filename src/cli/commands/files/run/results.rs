@@ -152,8 +152,9 @@ impl Results {
         }
 
         if self.awaits_site {
-            let advice = "Run the same command when all sites are reachable. If a site has sold and loaded nothing since \
-                          its last contact, name it in --closed. To take only what is reachable, add --up-to.";
+            let advice = "Run the same command when all sites are reachable. --closed and --closed-within exempt only a \
+                          shop that has stopped with everything settled. A sweep that recurs under a new name can add \
+                          --up-to, which takes only what is reachable.";
             return Some(advice.to_owned());
         }
 
