@@ -51,15 +51,14 @@ mod totals;
 mod wanted_values;
 mod workbook;
 
-pub(crate) use amounts::{Amounts, CellAmountError};
+pub(crate) use amounts::{Amounts, CellAmountError, StatedBalance};
 pub(crate) use column_uses::ColumnUses;
 pub(crate) use columns::{CellContent, CellRole, Column, ColumnCount, ColumnKind, Fallback, Layout};
 pub(crate) use date_columns::{DateColumns, split_date_title};
 pub(crate) use dates::{DateOrder, Dates, days_in, is_between_1970_and, is_damaged_date, is_month, is_never};
 pub(crate) use denomination::Denomination;
 pub(crate) use header::{Header, heading};
-pub(crate) use identifier_form::check_not_destroyed;
-use identifier_form::is_changed;
+pub(crate) use identifier_form::{check_not_destroyed, is_changed};
 pub(crate) use identifiers::Identifiers;
 pub(crate) use long_numbers::{DIGITS_KEPT, RoundNumber, may_be_rounded};
 pub(crate) use marks::ProvenMark;
@@ -72,7 +71,7 @@ pub(crate) use skipped::SkippedRows;
 pub(crate) use spellings::{garbled_spelling, number_spelled_by, repaired_spellings, usual_spellings};
 pub(crate) use sum_labels::SumLabel;
 pub(crate) use totals::{TotalSource, Totals, TotalsCandidate};
-pub(crate) use wanted_values::{WantedValues, parse_only};
+pub(crate) use wanted_values::{WantedValue, WantedValues, parse_only};
 pub(crate) use workbook::as_text;
 use workbook::check_readable;
 

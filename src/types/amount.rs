@@ -68,9 +68,15 @@ fn is_between_digits(c: char) -> bool {
     c.is_whitespace() || matches!(c, ',' | '.' | '\'' | '’' | '_')
 }
 
+const MINUS: [char; 9] = ['-', '\u{2010}', '\u{2011}', '\u{2012}', '–', '—', '−', '\u{fe63}', '\u{ff0d}'];
+
+/// Returns a negative amount without its sign, or `None` for any other text.
+pub(crate) fn without_minus(text: &str) -> Option<String> {
+    is_negative(text).then(|| text.replace(MINUS, "").replace(['(', ')'], "").trim().to_owned())
+}
+
 /// Returns true if a number has any kind of minus before or after it, or is in brackets, as accountants write it.
 fn is_negative(text: &str) -> bool {
-    const MINUS: [char; 9] = ['-', '\u{2010}', '\u{2011}', '\u{2012}', '–', '—', '−', '\u{fe63}', '\u{ff0d}'];
     let (surroundings, number) = around_number(text);
     let is_number = !number.is_empty() && number.chars().all(|c| c.is_ascii_digit() || is_between_digits(c));
     let sign = surroundings.trim_matches(MINUS);

@@ -7,11 +7,15 @@ use std::ops::Range;
 use deunicode::deunicode;
 
 use super::columns::GenesisColumnKind;
-use crate::input::table::{Cell, CellType, Header, SEPARATORS, TableOptions};
+use super::rows::without_apostrophe;
+use crate::input::table::{Cell, CellType, Header, SEPARATORS, TableOptions, is_changed};
 use crate::types::text::brief;
 
 /// Number of X's or `#` that make a mask. Fewer occur in ordinary codes, such as `XX-1234` and `#1234`.
 const MASK_LETTERS_MIN: usize = 4;
+
+/// Number of consecutive digits that make a card number even beside words, as in `GC 1001`.
+const NUMBER_DIGITS_MIN: usize = 4;
 
 /// The least number of letters and digits in a card code.
 pub(crate) const CODE_LENGTH_MIN: usize = 8;
@@ -137,6 +141,38 @@ pub(super) fn check_not_masked(name: &Cell<'_>) -> Result<(), String> {
         "{shown:?} is a masked number, so no card would match its account. Export the full numbers, or write \
          {quote}'{shown}{quote} if that is the name of the account"
     ))
+}
+
+/// Fails for a cell such as `60010002,60010007`, whose numbers would become the name of a single account.
+pub(super) fn check_single_number(name: &Cell<'_>) -> Result<(), String> {
+    let written = without_apostrophe(&name.text);
+    let number = written.rsplit_once('@').map_or(written, |(number, _)| number);
+
+    // `Identifiers` judges the forms that a spreadsheet gives to one number, such as 60,010,002 and 5711,00.
+    if !has_several_numbers(written) || has_thousands_commas(number) || is_changed(number) {
+        return Ok(());
+    }
+    Err(format!(
+        "{:?} has several numbers, so no card would match its account. Give each card a row with its own balance. If \
+         this is one number, write it as its card has it",
+        brief(written, 60)
+    ))
+}
+
+fn has_thousands_commas(name: &str) -> bool {
+    let Some((first, thousands)) = name.split_once(',') else { return false };
+    let leading_digits = first.bytes().rev().take_while(u8::is_ascii_digit).count();
+    let is_thousand = |group: &str| group.len() == 3 && group.bytes().all(|byte| byte.is_ascii_digit());
+    (1..=3).contains(&leading_digits) && thousands.split(',').all(is_thousand)
+}
+
+fn has_several_numbers(name: &str) -> bool {
+    let is_number = |part: &&str| {
+        let has_digit = |word: &str| word.contains(|c: char| c.is_ascii_digit());
+        let has_long_number = part.split(|c: char| !c.is_ascii_digit()).any(|digits| digits.len() >= NUMBER_DIGITS_MIN);
+        has_long_number || (has_digit(part) && part.split_whitespace().all(has_digit))
+    };
+    name.split([',', ';', '|', '，', '；', '｜', '、']).filter(is_number).count() > 1
 }
 
 fn is_masked(name: &str) -> bool {

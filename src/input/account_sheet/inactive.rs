@@ -1,11 +1,13 @@
-//! Withholds the money of the cards that are not known to be alive, and reports them.
+//! Withholds the money of the cards that are not known to be alive, and reports them. Also removes the rows that
+//! `--only` leaves out.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value, json};
 
+use super::states::Verdict;
 use super::{AccountSheet, TableError, ignore_flag};
-use crate::input::table::DateOrder;
+use crate::input::table::WantedValue;
 use crate::output::render::{set_amount, set_unit};
 use crate::types::shell::option;
 use crate::types::text::brief;
@@ -19,8 +21,13 @@ pub(super) const LISTED_MAX: usize = 20;
 pub(super) struct StateCell {
     pub(super) title: String,
     pub(super) value: String,
-    /// False if the value is unknown.
-    pub(super) is_dead: bool,
+    pub(super) verdict: Verdict,
+}
+
+impl StateCell {
+    fn is_dead(&self) -> bool {
+        self.verdict == Verdict::Dead
+    }
 }
 
 #[derive(Debug)]
@@ -38,46 +45,58 @@ pub(crate) struct InactiveRows {
     rows: Vec<InactiveRow>,
     /// The accounts of all dead rows, even of those without money.
     dead: BTreeSet<AccountId>,
+    /// The accounts of the rows that belong to another part of the list. They are no longer in the table.
+    pub(crate) left_out: BTreeSet<AccountId>,
 }
 
 impl AccountSheet {
-    /// Judges the rows, and sets the balances of the inactive ones to 0. A row *has money* if it has a balance or a
-    /// refill.
+    /// Judges the rows, sets the balances of the inactive ones to 0, and removes those that are left out. A row *has
+    /// money* if it has a balance or a refill.
     ///
     /// # Errors
-    /// `--only` matches no row with money, or a doubtful column may show that such a row is dead.
-    pub(crate) fn withhold_inactive(
-        &mut self,
-        now_ms: u64,
-        order: Option<DateOrder>,
-        has_refill: impl Fn(AccountId) -> bool,
-    ) -> Result<(), TableError> {
+    /// `--only` matches no row with money or has a misspelt value, or a doubtful column may show that such a row is
+    /// dead.
+    pub(crate) fn withhold_inactive(&mut self, has_refill: impl Fn(AccountId) -> bool) -> Result<(), TableError> {
         if self.left_out.state_columns().next().is_none() {
             return Ok(());
         }
 
-        let mut by_line = self.left_out.states_by_line(now_ms, order);
+        let mut by_line = self.left_out.states_by_line();
         let mut funded_lines = BTreeSet::new();
         let mut inactive = InactiveRows::default();
         for &(account, balance) in &self.accounts {
             let line = self.line_by_account[&account];
             let cell = by_line.remove(&line);
-            if cell.as_ref().is_some_and(|cell| cell.is_dead) {
-                inactive.dead.insert(account);
+            let has_money = balance > Amount::ZERO || has_refill(account);
+            funded_lines.extend(has_money.then_some(line));
+
+            let Some(cell) = cell else { continue };
+            if cell.verdict == Verdict::LeftOut {
+                inactive.left_out.insert(account);
+                continue;
             }
-            if balance > Amount::ZERO || has_refill(account) {
-                funded_lines.insert(line);
-                inactive.rows.extend(cell.map(|cell| InactiveRow { line, account, balance, cell }));
-            }
+            inactive.dead.extend(cell.is_dead().then_some(account));
+            inactive.rows.extend(has_money.then_some(InactiveRow { line, account, balance, cell }));
         }
         self.inactive = inactive;
 
         self.check_filters(&funded_lines)?;
+        self.check_spelling(&funded_lines)?;
         self.check_doubtful_columns(&funded_lines)?;
 
-        let accounts: BTreeSet<_> = self.inactive.accounts().collect();
+        let accounts: BTreeSet<_> = self.inactive.accounts().chain(self.inactive.left_out.iter().copied()).collect();
         self.take_balances(|account| accounts.contains(&account));
+        self.remove_left_out_rows();
         Ok(())
+    }
+
+    fn remove_left_out_rows(&mut self) {
+        let stays = |account: &AccountId| !self.inactive.left_out.contains(account);
+        self.accounts.retain(|(account, _)| stays(account));
+        self.renamed.retain(|account, _| stays(account));
+        self.prefixed.retain(stays);
+        self.respelled.retain(|row| stays(&row.account));
+        self.doubtful.retain(|(_, account)| stays(account));
     }
 
     /// Fails if no row with money has a wanted value in all filtered columns, because that is probably a typing error.
@@ -97,12 +116,43 @@ impl AccountSheet {
         Err(TableError { line: unwanted.first().copied().unwrap_or(1), what })
     }
 
+    /// Fails if a value of `--only` matches no row, but resembles the value of an excluded row with money.
+    fn check_spelling(&self, funded_lines: &BTreeSet<u64>) -> Result<(), TableError> {
+        for (title, states) in self.left_out.state_columns() {
+            let Some(wanted) = states.wanted() else { continue };
+
+            // A file may have several tables with this title.
+            let same_title = || self.left_out.state_columns().filter(|(other, _)| *other == title);
+            let is_found = |given: &WantedValue<'_>| {
+                same_title().flat_map(|(_, states)| states.values()).any(|(value, _)| given.matches(value))
+            };
+
+            for given in wanted.iter().filter(|given| !is_found(given)) {
+                let alike = states.values().filter(|(value, _)| !wanted.contains(value) && given.resembles(value));
+                let rows = alike.flat_map(|(value, lines)| lines.iter().map(move |line| (*line, value)));
+                if let Some((line, value)) = rows.filter(|(line, _)| funded_lines.contains(line)).min() {
+                    let what = format!(
+                        "--only has {:?}, which matches no row, but this row has {:?} under {:?}. Write the value as \
+                         the file does, or remove it if such rows should get no money.",
+                        brief(given.0, 80),
+                        brief(value, 80),
+                        brief(title, 80)
+                    );
+                    return Err(TableError { line, what });
+                }
+            }
+        }
+        Ok(())
+    }
+
     /// Fails if a doubtful column suggests that a row with money is dead, and no real state column decides that row.
     fn check_doubtful_columns(&self, funded_lines: &BTreeSet<u64>) -> Result<(), TableError> {
         // A file may have several tables, of which only some have a state column.
         let real_columns = self.left_out.state_columns().filter(|(_, states)| states.has_states());
         let with_states = real_columns.flat_map(|(_, states)| states.values()).flat_map(|(_, lines)| lines).copied();
-        let decided: BTreeSet<_> = with_states.chain(self.inactive.rows.iter().map(|row| row.line)).collect();
+        let left_out = self.inactive.left_out.iter().map(|account| self.line_by_account[account]);
+        let decided: BTreeSet<_> =
+            with_states.chain(self.inactive.rows.iter().map(|row| row.line)).chain(left_out).collect();
 
         for (title, states) in self.left_out.state_columns() {
             let lines = states.doubtful_lines(|line| funded_lines.contains(line)).into_iter();
@@ -133,7 +183,7 @@ impl AccountSheet {
     /// Returns sentences about the values that are known to be neither good nor dead, if there are any.
     pub(crate) fn unknown_states(&self) -> Option<String> {
         let mut first_by_title = BTreeMap::new();
-        for row in self.inactive.rows.iter().filter(|row| !row.cell.is_dead) {
+        for row in self.inactive.rows.iter().filter(|row| !row.cell.is_dead()) {
             first_by_title.entry(row.cell.title.as_str()).or_insert(row);
         }
 
@@ -169,6 +219,15 @@ impl InactiveRows {
         self.dead.contains(&account)
     }
 
+    /// Returns a clause with the number of rows that are left out, if there are any.
+    pub(crate) fn left_out_text(&self) -> Option<String> {
+        match self.left_out.len() {
+            0 => None,
+            1 => Some("1 row is left out by --only".to_owned()),
+            count => Some(format!("{count} rows are left out by --only")),
+        }
+    }
+
     /// Returns a sentence with the number and the total of the rows, and one for each of the first rows.
     fn warnings(&self) -> Vec<String> {
         if self.rows.is_empty() {
@@ -200,7 +259,7 @@ impl InactiveRows {
     pub(crate) fn json(&self) -> Value {
         let row = |InactiveRow { line, account, balance, cell }: &InactiveRow| {
             let mut json = json!({
-                "line": line, "account": account, "column": cell.title, "value": cell.value, "dead": cell.is_dead,
+                "line": line, "account": account, "column": cell.title, "value": cell.value, "dead": cell.is_dead(),
             });
             set_amount(&mut json, "balance", *balance);
             set_unit(&mut json, *account);

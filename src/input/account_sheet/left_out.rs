@@ -3,6 +3,7 @@
 //! `states` judges those that say whether a card is alive, and `qualifiers` those that change what a balance means.
 //! This file also notices expiry dates under an unknown title, which are the only dates both past and future.
 
+use std::borrow::Cow;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,15 +15,15 @@ use super::TableError;
 use super::columns::{GenesisColumnKind, is_expiry_title};
 use super::inactive::{LISTED_MAX, StateCell};
 use super::qualifiers::QualifierColumn;
-use super::rows::without_apostrophe;
-use super::states::{StateColumn, Verdict};
+use super::rows::{RowBalance, without_apostrophe};
+use super::states::StateColumn;
 use crate::input::table::{
     Cell, DateOrder, Header, SheetReader, TableOptions, WantedValues, days_in, is_damaged_date, is_never,
 };
+use crate::types::AccountId;
 use crate::types::shell::option;
 use crate::types::text::brief;
 use crate::types::time::timestamp;
-use crate::types::{AccountId, Amount};
 
 /// Length of the longest cell that may be a date.
 const DATE_BYTES_MAX: usize = 100;
@@ -42,6 +43,9 @@ pub(crate) struct LeftOutColumns {
     reads_expiry: bool,
     /// Reads the cells of filtered columns, whose values the user knows as a workbook shows them.
     sheet: SheetReader,
+    /// The latest date that is today anywhere.
+    today: Date,
+    date_order: Option<DateOrder>,
 }
 
 #[derive(Debug)]
@@ -73,6 +77,10 @@ impl LeftOutColumns {
         self.reads_expiry = header.position(GenesisColumnKind::Expires).is_some();
         self.sheet = SheetReader::new(options);
 
+        let now = timestamp(options.now_ms);
+        self.today = TimeZone::UTC.to_datetime(now.checked_add(EASTMOST).unwrap_or(now)).date();
+        self.date_order = options.date_order;
+
         let mut wanted = WantedValues::by_position(header, &options.only)?;
         let unnamed = header.unread_titles().filter(|(_, title)| !options.names_column(title));
         let positions: BTreeSet<_> = unnamed.map(|(at, _)| at).chain(wanted.keys().copied()).collect();
@@ -89,33 +97,39 @@ impl LeftOutColumns {
         Ok(())
     }
 
+    /// Returns true if the cells of a row show that it is dead or left out.
+    pub(super) fn excludes(&mut self, line: u64, cells: &[Cell<'_>]) -> Result<bool, String> {
+        for (at, index) in &self.current {
+            let column = &self.columns[*index];
+            if let Some(states) = &column.states
+                && states.excludes(&column.text(&mut self.sheet, line, cells, *at)?, self.today, self.date_order)
+            {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
     /// Fails if a cell may be a date that cannot be decoded, because that could hide an expired card.
-    pub(super) fn add_row(
-        &mut self,
-        line: u64,
-        account: AccountId,
-        balance: Amount,
-        cells: &[Cell<'_>],
-    ) -> Result<(), String> {
+    pub(super) fn add_row(&mut self, row: RowBalance, cells: &[Cell<'_>]) -> Result<(), String> {
         for (at, index) in &self.current {
             let column = &mut self.columns[*index];
-            if let Some(states) = column.states.as_mut().filter(|states| states.is_filtered()) {
-                states.add(line, without_apostrophe(&self.sheet.shown_text(line, cells, *at)?))?;
+            let text = &*column.text(&mut self.sheet, row.line, cells, *at)?;
+            if let Some(states) = &mut column.states {
+                states.add(row.line, text)?;
+            }
+            if is_never(text) {
                 continue;
             }
 
-            let text = cells.get(*at).map_or("", |cell| without_apostrophe(&cell.text));
-            if let Some(states) = &mut column.states {
-                states.add(line, text)?;
-            }
-            if is_never(text) {
+            column.qualifiers.add(row, text);
+            if column.is_filtered() {
                 continue;
             }
 
             if text.len() <= DATE_BYTES_MAX && is_damaged_date(text) {
                 return Err(format!("the date {text:?} cannot be decoded"));
             }
-            column.qualifiers.add(line, account, balance, text);
             if !self.reads_expiry {
                 column.add_date(text);
             }
@@ -125,7 +139,7 @@ impl LeftOutColumns {
 
     /// Fails if a column shows that a balance is in another currency, or is a debt.
     pub(super) fn check_qualifiers(&self) -> Result<(), TableError> {
-        for LeftOutColumn { title, qualifiers, .. } in &self.columns {
+        for LeftOutColumn { title, qualifiers, .. } in self.columns.iter().filter(|column| !column.is_filtered()) {
             if let Some((line, what)) = qualifiers.mistake() {
                 let shown = brief(title, 40);
                 let flag = ignore_flag(title);
@@ -134,6 +148,20 @@ impl LeftOutColumns {
             }
         }
         Ok(())
+    }
+
+    /// Returns the changes of the file's totals for the excluded rows that a column marks as debts, or as amounts in
+    /// another currency.
+    pub(super) fn corrections_of_totals(&self) -> BTreeMap<AccountId, i128> {
+        let qualifiers = || self.columns.iter().map(|column| &column.qualifiers);
+        let change = |row: RowBalance, factor: i128| (row.account, factor * i128::from(row.balance.units()));
+
+        // A debt in another currency does not count at all, so the currencies come last.
+        let debts = qualifiers().flat_map(QualifierColumn::excluded_debts).map(|row| change(row, -2));
+        let foreign = qualifiers().flat_map(QualifierColumn::excluded_in_other_units).map(|row| change(row, -1));
+        let mut corrections: BTreeMap<_, _> = debts.collect();
+        corrections.extend(foreign);
+        corrections
     }
 
     /// Returns the titles of the columns that say whether a card is alive.
@@ -163,17 +191,13 @@ impl LeftOutColumns {
     }
 
     /// Returns the gravest cell of each line whose card is not known to be alive.
-    pub(super) fn states_by_line(&self, now_ms: u64, order: Option<DateOrder>) -> BTreeMap<u64, StateCell> {
-        let now = timestamp(now_ms);
-        let today = TimeZone::UTC.to_datetime(now.checked_add(EASTMOST).unwrap_or(now)).date();
-
+    pub(super) fn states_by_line(&self) -> BTreeMap<u64, StateCell> {
         let mut by_line = BTreeMap::new();
         for (title, states) in self.state_columns() {
-            for (value, verdict, lines) in states.findings(today, order) {
-                let is_dead = verdict == Verdict::Dead;
+            for (value, verdict, lines) in states.findings(self.today, self.date_order) {
                 for line in lines {
-                    if by_line.get(line).is_none_or(|earlier: &StateCell| is_dead && !earlier.is_dead) {
-                        by_line.insert(*line, StateCell { title: title.to_owned(), value: value.to_owned(), is_dead });
+                    if by_line.get(line).is_none_or(|earlier: &StateCell| verdict > earlier.verdict) {
+                        by_line.insert(*line, StateCell { title: title.to_owned(), value: value.to_owned(), verdict });
                     }
                 }
             }
@@ -210,6 +234,24 @@ impl LeftOutColumn {
             filled: 0,
             dates: Default::default(),
         }
+    }
+
+    fn is_filtered(&self) -> bool {
+        self.states.as_ref().is_some_and(StateColumn::is_filtered)
+    }
+
+    /// Returns this column's cell, which is at the position `at`.
+    fn text<'a>(
+        &self,
+        sheet: &mut SheetReader,
+        line: u64,
+        cells: &'a [Cell<'_>],
+        at: usize,
+    ) -> Result<Cow<'a, str>, String> {
+        Ok(match self.is_filtered() {
+            true => without_apostrophe(&sheet.shown_text(line, cells, at)?).to_owned().into(),
+            false => cells.get(at).map_or("", |cell| without_apostrophe(&cell.text)).into(),
+        })
     }
 
     fn add_date(&mut self, text: &str) {

@@ -2,6 +2,7 @@
 //!
 //! Such a column can have any title, so it is recognised by having nothing else in its cells.
 
+use super::rows::RowBalance;
 use super::words::{WordList, words_of};
 use crate::types::currency::decimals_of;
 use crate::types::{AccountId, Amount, Unit, UnitTable};
@@ -16,7 +17,7 @@ const AVERE: &str = "a";
 #[derive(Debug)]
 pub(super) struct QualifierColumn {
     has_only_units: bool,
-    /// The unit of the first row, which stands in for that of a ledger without a unit.
+    /// The unit of the first row that is not excluded, which stands in for that of a ledger without a unit.
     first_unit: Option<String>,
     /// The first row with money whose cell has another unit than its account.
     other_unit: Option<Finding>,
@@ -26,6 +27,8 @@ pub(super) struct QualifierColumn {
     has_credit: bool,
     /// The first row with money that is marked as a debit.
     debit: Option<Finding>,
+    /// The dead and left-out rows that have a balance, with their cells. Such rows reject no file.
+    excluded: Vec<(RowBalance, String)>,
 }
 
 #[derive(Debug)]
@@ -45,20 +48,23 @@ impl QualifierColumn {
             names_both_sides: names_both_sides(title),
             has_credit: false,
             debit: None,
+            excluded: Vec::new(),
         }
     }
 
     /// Adds a cell that is not empty.
-    pub(super) fn add(&mut self, line: u64, account: AccountId, balance: Amount, value: &str) {
-        let finding = || (balance > Amount::ZERO).then(|| Finding { line, account, value: value.to_owned() });
+    pub(super) fn add(&mut self, row: RowBalance, value: &str) {
+        let RowBalance { line, account, balance, is_excluded } = row;
+        let is_paid = balance > Amount::ZERO && !is_excluded;
+        let finding = || is_paid.then(|| Finding { line, account, value: value.to_owned() });
 
         if self.has_only_units {
-            let unit = Unit::of(account);
-            let first_unit = self.first_unit.get_or_insert_with(|| value.to_owned());
-            let expected = if unit.is_none() { first_unit.as_str() } else { unit.name() };
-            let differs = !value.eq_ignore_ascii_case(expected);
+            if !is_excluded {
+                self.first_unit.get_or_insert_with(|| value.to_owned());
+            }
+            let differs = self.is_other_unit(account, value);
 
-            self.has_only_units = (!differs && !unit.is_none()) || is_unit(value);
+            self.has_only_units = (!differs && !Unit::of(account).is_none()) || is_unit(value);
             if differs && self.other_unit.is_none() {
                 self.other_unit = finding();
             }
@@ -74,6 +80,34 @@ impl QualifierColumn {
                 self.has_only_marks = false;
             }
         }
+
+        if is_excluded && balance > Amount::ZERO && (self.has_only_units || self.has_only_marks) {
+            self.excluded.push((row, value.to_owned()));
+        }
+    }
+
+    fn is_other_unit(&self, account: AccountId, value: &str) -> bool {
+        let unit = Unit::of(account);
+        let expected = if unit.is_none() { self.first_unit.as_deref().unwrap_or(value) } else { unit.name() };
+        !value.eq_ignore_ascii_case(expected)
+    }
+
+    fn marks_debts(&self) -> bool {
+        self.has_only_marks && (self.has_credit || self.names_both_sides)
+    }
+
+    /// Returns the dead and left-out rows whose balances are in another unit than their accounts.
+    pub(super) fn excluded_in_other_units(&self) -> impl Iterator<Item = RowBalance> {
+        // A filtered column of shops may have only codes such as MAD, but then the paid rows have those too.
+        let has_units = self.has_only_units && self.other_unit.is_none();
+        let rows = self.excluded.iter().filter(move |(row, value)| has_units && self.is_other_unit(row.account, value));
+        rows.map(|(row, _)| *row)
+    }
+
+    /// Returns the dead and left-out rows whose balances are marked as debits.
+    pub(super) fn excluded_debts(&self) -> impl Iterator<Item = RowBalance> {
+        let rows = self.excluded.iter().filter(|(_, value)| self.marks_debts() && DEBIT.has(&words_of(value).concat()));
+        rows.map(|(row, _)| *row)
     }
 
     /// Returns the first line whose balance would be misread, and the reason with advice.
@@ -87,11 +121,12 @@ impl QualifierColumn {
 
         let Finding { line, account, value } = self.debit.as_ref()?;
         let what = format!("{value:?} marks the balance of {account} as a debit. {DEBT_ADVICE}");
-        (self.has_only_marks && (self.has_credit || self.names_both_sides)).then_some((*line, what))
+        self.marks_debts().then_some((*line, what))
     }
 }
 
-pub(super) const DEBT_ADVICE: &str = "An account cannot begin with a debt, so write 0 or delete the row";
+pub(super) const DEBT_ADVICE: &str = "An account cannot begin with a debt, so write 0 or delete the row. Either \
+    forgives the debt, unless you collect it in another way";
 
 /// Returns true for a unit of the ledger, and for a currency code. `Bob` and `all` are words.
 fn is_unit(value: &str) -> bool {

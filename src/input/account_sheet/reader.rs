@@ -6,18 +6,20 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::Read;
 
-use super::card_numbers::{UntitledColumns, check_comment, check_not_masked, is_bare_number, is_dotted_number};
+use super::card_numbers::{
+    UntitledColumns, check_comment, check_not_masked, check_single_number, is_bare_number, is_dotted_number,
+};
 use super::columns::{GenesisColumnKind, LAYOUT, LAYOUT_WITH_SCHEDULES};
 use super::other_names::{COLUMNS_MAX, OtherName};
 use super::qualifiers::DEBT_ADVICE;
-use super::rows::{AccountCells, account, row, without_apostrophe};
+use super::rows::{AccountCells, RowBalance, account, row, without_apostrophe};
 use super::sums::SumRows;
 use super::suspects::sum_message;
 use super::{AccountSheet, Renamed, RespelledRow, ScheduleCells, TableError};
 use crate::input::table::{
     Amounts, Cell, CellAmountError, CellType, DateColumns, Header, Identifiers, Layout, NULL_MARK, ProvenMark,
-    RivalColumns, RowReader, RowText, SheetReader, SumLabel, TableOptions, Totals, TotalsCandidate, heading,
-    may_be_rounded, note_without_mark, repaired_spellings, split_date_title,
+    RivalColumns, RowReader, RowText, SheetReader, StatedBalance, SumLabel, TableOptions, Totals, TotalsCandidate,
+    heading, may_be_rounded, note_without_mark, repaired_spellings, split_date_title,
 };
 use crate::types::{AccountId, Amount, AmountError, NodeId, SumError, Unit};
 
@@ -179,13 +181,20 @@ impl<'a> TableReader<'a> {
     /// Adds and returns the account of a row, unless the row is a sum. `finish` judges sums that only the whole column
     /// shows.
     fn add_row(&mut self, line: u64, row: &AccountCells<'_>) -> Result<Option<AccountId>, String> {
+        // The first pass judges no states, and must not end at a row that the second one accepts.
+        let is_excluded = self.options.only_finds_marks || self.table.left_out.excludes(line, &row.cells)?;
+        let written = &*row.account.text;
+        if row.balance.as_ref().is_some_and(|cell| cell.text.is_empty()) && (!is_excluded || row.is_caption()) {
+            return Err(format!("the balance of {written:?} is missing; write 0 for an empty account"));
+        }
+
         if let Some(header) = &self.header {
             self.untitled.check(line, header, &row.cells)?;
         }
         check_not_masked(&row.account)?;
+        check_single_number(&row.account)?;
 
-        let written = &*row.account.text;
-        let Some(cell) = &row.balance else { return self.add_row_without_balance(line, row) };
+        let Some(cell) = &row.balance else { return self.add_row_without_balance(line, row, is_excluded) };
         let amount = without_apostrophe(&cell.text);
         let label = match SumLabel::of(written) {
             // Some programs mark every text as typed, so that mark does not make `Total` an account.
@@ -205,19 +214,17 @@ impl<'a> TableReader<'a> {
         })?;
         let unit = Unit::of(account);
         let currency = row.currency.as_ref().map_or("", |cell| &cell.text);
-        self.balances.check_unit(unit, currency).map_err(|what| format!("{account}: {what}"))?;
-        let balance = self.balances.read(line, unit, cell).map_err(|error| match error {
-            CellAmountError::Sum(SumError::Amount(AmountError::Negative(text))) => {
-                format!("{account}: the balance {text:?} is negative. {DEBT_ADVICE}")
-            }
-            error => format!("{account}: {error}"),
-        })?;
+        let stated = self.read_balance(line, unit, cell, currency, is_excluded);
+        let stated = stated.map_err(|what| format!("{account}: {what}"))?;
+        let balance = if let StatedBalance::Funds(funds) = stated { funds } else { Amount::ZERO };
         if self.has_sum_label_in_first_cell(row, balance) && label != SumLabel::Denied {
             return Err(sum_message());
         }
         self.add_name(line, &row.account, account)?;
-        self.totals.add(line, written, unit, balance);
-        self.rivals.add(&row.cells, balance, |text| self.balances.readings(unit, text).next());
+        self.totals.add_balance(line, written, unit, stated);
+        if let StatedBalance::Funds(_) = stated {
+            self.rivals.add(&row.cells, balance, |text| self.balances.readings(unit, text).next());
+        }
         let has_home = row.home.is_some() || written.contains('@');
         self.sums.add(line, written, label, Some((account, balance)), has_home);
         let (_, total) = self.table.totals.entry(unit.name().to_owned()).or_insert((unit, Amount::ZERO));
@@ -227,7 +234,29 @@ impl<'a> TableReader<'a> {
         let mut other_names = std::mem::take(&mut self.table.other_names);
         other_names.add(|| self.other_names_of(line, row, balance));
         self.table.other_names = other_names;
-        self.add_account(line, row, account, changed_name, balance)
+        self.add_account(RowBalance { line, account, balance, is_excluded }, row, changed_name)
+    }
+
+    fn read_balance(
+        &mut self,
+        line: u64,
+        unit: Unit,
+        cell: &Cell<'_>,
+        currency: &str,
+        is_excluded: bool,
+    ) -> Result<StatedBalance, String> {
+        if is_excluded {
+            return self.balances.read_unpaid(line, unit, cell, currency).map_err(|error| error.to_string());
+        }
+
+        self.balances.check_unit(unit, currency)?;
+        match self.balances.read(line, unit, cell) {
+            Ok(balance) => Ok(StatedBalance::Funds(balance)),
+            Err(CellAmountError::Sum(SumError::Amount(AmountError::Negative(text)))) => {
+                Err(format!("the balance {text:?} is negative. {DEBT_ADVICE}"))
+            }
+            Err(error) => Err(error.to_string()),
+        }
     }
 
     /// Returns the accounts that the unread cells of a row would name.
@@ -260,17 +289,16 @@ impl<'a> TableReader<'a> {
 
     fn add_account(
         &mut self,
-        line: u64,
+        read: RowBalance,
         row: &AccountCells<'_>,
-        account: AccountId,
         changed_name: Option<String>,
-        balance: Amount,
     ) -> Result<Option<AccountId>, String> {
+        let RowBalance { line, account, balance, .. } = read;
         self.sheet.add_row(line);
         let are_others_dotted = self.table.has_dotted_numbers || self.table.accounts.is_empty();
         self.table.has_dotted_numbers = are_others_dotted && is_dotted_number(&row.account);
         self.table.accounts.push((account, balance));
-        self.table.left_out.add_row(line, account, balance, &row.cells)?;
+        self.table.left_out.add_row(read, &row.cells)?;
         let prefix = &self.options.prefix;
         if account.name().starts_with(prefix) && !without_apostrophe(&row.account.text).starts_with(prefix) {
             self.table.prefixed.insert(account);
@@ -310,7 +338,12 @@ impl<'a> TableReader<'a> {
     }
 
     /// Adds the account of a row in a table that only opens accounts, or sets their dates.
-    fn add_row_without_balance(&mut self, line: u64, row: &AccountCells<'_>) -> Result<Option<AccountId>, String> {
+    fn add_row_without_balance(
+        &mut self,
+        line: u64,
+        row: &AccountCells<'_>,
+        is_excluded: bool,
+    ) -> Result<Option<AccountId>, String> {
         let written = &*row.account.text;
         if SumLabel::of(written) == SumLabel::Certain {
             return Err(sum_message());
@@ -321,7 +354,7 @@ impl<'a> TableReader<'a> {
         self.table.totals.entry(unit.name().to_owned()).or_insert((unit, Amount::ZERO));
         self.totals.add(line, written, unit, Amount::ZERO);
         self.table.lacks_balances = true;
-        self.add_account(line, row, account, changed_name, Amount::ZERO)
+        self.add_account(RowBalance { line, account, balance: Amount::ZERO, is_excluded }, row, changed_name)
     }
 
     /// Returns true if the first cell marks a row as a sum. The account column of such a row may have the number of
@@ -422,6 +455,9 @@ impl<'a> TableReader<'a> {
             return Err(TableError { line, what });
         }
         self.table.left_out.check_qualifiers()?;
+        for (account, change) in self.table.left_out.corrections_of_totals() {
+            self.totals.correct(Unit::of(account), change);
+        }
         for title in self.table.left_out.state_titles() {
             self.table.columns.read_as(title, "state");
         }

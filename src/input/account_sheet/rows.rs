@@ -7,14 +7,14 @@ use crate::input::table::{
     Cell, CellRole, Header, NULL_MARK, Separator, SheetReader, cells, is_empty, split_number, without_margins,
 };
 use crate::types::names::error::advice_if_domain;
-use crate::types::{AccountId, NodeId};
+use crate::types::{AccountId, Amount, NodeId};
 
 /// The cells of a row that define an account.
 #[derive(Clone)]
 pub(super) struct AccountCells<'a> {
     pub(super) account: Cell<'a>,
     pub(super) home: Option<Cell<'a>>,
-    /// `None` if the table has no column of balances.
+    /// `None` if the table has no column of balances. The cell may be empty.
     pub(super) balance: Option<Cell<'a>>,
     pub(super) currency: Option<Cell<'a>>,
     pub(super) note: Option<Cell<'a>>,
@@ -23,6 +23,27 @@ pub(super) struct AccountCells<'a> {
     /// All cells, below a header.
     pub(super) cells: Vec<Cell<'a>>,
     separator: Separator,
+}
+
+impl AccountCells<'_> {
+    /// Returns true if the row has nothing but words, as a section title or a footer does.
+    pub(super) fn is_caption(&self) -> bool {
+        let name = &self.account.text;
+        let is_sentence = name.contains(char::is_whitespace) && name.contains(char::is_alphabetic);
+        let is_alone = self.cells.iter().filter(|cell| !cell.text.is_empty()).count() == 1;
+        is_alone && (is_sentence || !name.contains(|c: char| c.is_ascii_digit()))
+    }
+}
+
+/// The account of a row, and its balance in the file.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct RowBalance {
+    pub(super) line: u64,
+    pub(super) account: AccountId,
+    /// 0 if the cell is empty, negative or in another currency.
+    pub(super) balance: Amount,
+    /// True if the row is dead or left out, so that its balance is not paid.
+    pub(super) is_excluded: bool,
 }
 
 /// Splits a row into its cells. Returns `None` for an empty row or a comment.
@@ -88,20 +109,16 @@ pub(super) fn row<'a>(
         header.check_no_amount("balance", &cells)?;
     }
 
-    match (cell(GenesisColumnKind::Account), cell(GenesisColumnKind::Balance)) {
-        (Some(account), balance) if balance.is_some() == has_balances => {
-            let [home, currency, note] =
-                [GenesisColumnKind::Home, GenesisColumnKind::Currency, GenesisColumnKind::Note].map(cell);
-            let first = if header.index_of(&cells).is_some() { header.margin() } else { 0 };
-            let is_account_first = header.position(GenesisColumnKind::Account) == Some(first);
-            let first = if is_account_first { None } else { cells.get(first).cloned() };
-            Ok(Some(AccountCells { account, home, balance, currency, note, first, cells, separator }))
-        }
-        (None, _) => Err("the account is missing; write its name, or delete the row if it has a sum".to_owned()),
-        (Some(account), _) => {
-            Err(format!("the balance of {:?} is missing; write 0 for an empty account", account.text))
-        }
-    }
+    let account = cell(GenesisColumnKind::Account)
+        .ok_or("the account is missing; write its name, or delete the row if it has a sum")?;
+    let balance = has_balances.then(|| cell(GenesisColumnKind::Balance).unwrap_or_default());
+    let [home, currency, note] =
+        [GenesisColumnKind::Home, GenesisColumnKind::Currency, GenesisColumnKind::Note].map(cell);
+
+    let first = if header.index_of(&cells).is_some() { header.margin() } else { 0 };
+    let is_account_first = header.position(GenesisColumnKind::Account) == Some(first);
+    let first = if is_account_first { None } else { cells.get(first).cloned() };
+    Ok(Some(AccountCells { account, home, balance, currency, note, first, cells, separator }))
 }
 
 /// Returns the text of a cell without the apostrophe that only marks it as text.

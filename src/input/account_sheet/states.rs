@@ -5,7 +5,8 @@
 //! A *doubtful column*, such as `Wallet status`, may be about anything, so it can only stop the import.
 //!
 //! The words are in English, German, French, Spanish, Italian and Dutch. The lists are frozen, because none would ever
-//! be complete. Instead, `--only` gives the good values of a *filtered column*, to which no list applies.
+//! be complete. Instead, `--only` gives the good values of a *filtered column*, to which no list applies. Its other
+//! rows are dead if its title is one of the above. Under any other title, such as `Store`, they are only *left out*.
 
 use std::collections::BTreeMap;
 
@@ -116,6 +117,8 @@ pub(super) enum Verdict {
     Good,
     Unknown,
     Dead,
+    /// The row belongs to another part of the list, so this import says nothing about its card.
+    LeftOut,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -174,6 +177,10 @@ impl StateColumn {
         self.lines_by_value.iter().map(|(value, lines)| (value.as_str(), lines.as_slice()))
     }
 
+    pub(super) fn wanted(&self) -> Option<&WantedValues> {
+        self.wanted.as_ref()
+    }
+
     pub(super) fn is_filtered(&self) -> bool {
         self.wanted.is_some()
     }
@@ -202,9 +209,8 @@ impl StateColumn {
         }
     }
 
-    /// Returns true if a value is a state that cannot be the code of a region, as `OK` and `ON` can.
     fn has_known_word(&self) -> bool {
-        self.values().any(|(value, _)| value.chars().count() > 2 && state_in(value, Verdict::Good).is_some())
+        self.values().any(|(value, _)| is_known_word(value))
     }
 
     /// Returns the values that are not good, each with its verdict and its lines.
@@ -215,6 +221,13 @@ impl StateColumn {
 
         let judged = self.values().map(|(value, lines)| (value, self.judge(value, today, order), lines));
         judged.filter(|(_, verdict, _)| *verdict != Verdict::Good).collect()
+    }
+
+    /// Returns true if a value makes its row dead or left out, whatever the further rows have.
+    pub(super) fn excludes(&self, value: &str, today: Date, order: Option<DateOrder>) -> bool {
+        // A known word proves that its own column has states.
+        let is_judged = || self.kind == TitleKind::StatusOrRegion && is_known_word(value) || self.is_judged();
+        self.judge(value, today, order) >= Verdict::Dead && is_judged()
     }
 
     /// Returns the lines that `--only` excludes by this column.
@@ -249,7 +262,8 @@ impl StateColumn {
     fn judge(&self, value: &str, today: Date, order: Option<DateOrder>) -> Verdict {
         let good_if = |is_good: bool| if is_good { Verdict::Good } else { Verdict::Dead };
         if let Some(wanted) = &self.wanted {
-            return good_if(wanted.contains(value));
+            let of_others = if self.kind == TitleKind::Other { Verdict::LeftOut } else { Verdict::Dead };
+            return if wanted.contains(value) { Verdict::Good } else { of_others };
         }
 
         let is_past_date = || is_between_1970_and(today, value, order);
@@ -264,6 +278,11 @@ impl StateColumn {
             _ => state_in(value, self.spent).unwrap_or(Verdict::Unknown),
         }
     }
+}
+
+/// Returns true if a value is a state that cannot be the code of a region, as `OK` and `ON` can.
+fn is_known_word(value: &str) -> bool {
+    value.chars().count() > 2 && state_in(value, Verdict::Good).is_some()
 }
 
 /// Returns the verdict on a card that has paid. A balance is what the card has left, but a face value is not.

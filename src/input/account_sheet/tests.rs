@@ -392,7 +392,7 @@ fn a_row_gets_money_only_if_its_state_is_good_whatever_other_columns_say() {
         let mut table = read(&file).unwrap_or_else(|error| panic!("seed {seed}: {error}"));
         assert_eq!(table.columns.title_of("state"), Some(titles[1]));
 
-        table.withhold_inactive(0, None, |_| false).unwrap();
+        table.withhold_inactive(|_| false).unwrap();
         let balances: Vec<_> = table.accounts().iter().map(|(_, balance)| balance.units()).collect();
         assert_eq!(balances, expected, "seed {seed}:\n{file}");
         assert_eq!(table.inactive.accounts().count(), expected.iter().filter(|balance| **balance == 0).count());
@@ -402,7 +402,7 @@ fn a_row_gets_money_only_if_its_state_is_good_whatever_other_columns_say() {
 #[test]
 fn the_totals_beside_a_possible_sum_count_the_dead_cards() {
     let mut table = read("card,amount,status\n7001@A,10,active\n7002@A,20,blocked\n7003@A,30,blocked\n").unwrap();
-    table.withhold_inactive(0, None, |_| false).unwrap();
+    table.withhold_inactive(|_| false).unwrap();
 
     let warnings: Vec<_> = table.warnings().collect();
     assert!(

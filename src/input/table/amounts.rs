@@ -7,17 +7,30 @@
 use super::denomination::{Denomination, is_name_of};
 use super::marks::DecimalMarks;
 use super::{Cell, CellType, ProvenMark, TableOptions, without_plus};
-use crate::types::number::DecimalMark;
-use crate::types::{Amount, AmountError, SumError, Unit};
+use crate::types::amount::without_minus;
+use crate::types::currency::is_currency;
+use crate::types::number::{DecimalMark, normalize, number_in};
+use crate::types::text::brief;
+use crate::types::{Amount, AmountError, SumError, Unit, UnitTable};
 
 /// Reasons why a cell is not an amount.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum CellAmountError {
     #[error(transparent)]
     Sum(#[from] SumError),
-    /// The format of a number cell contradicts the unit.
+    /// The format of a number cell contradicts the unit, or a cell in another currency has no number.
     #[error("{0}")]
     Format(String),
+}
+
+/// A balance as its file states it. Only a row that gets no money may have another kind than `Funds`.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum StatedBalance {
+    Funds(Amount),
+    Empty,
+    Debt(Amount),
+    /// An amount in another currency than its account, with its unit and sign if that currency is known.
+    Foreign(Option<(Unit, i128)>),
 }
 
 /// The amounts of a column, read from top to bottom. Only amounts of the same unit explain each other.
@@ -69,6 +82,55 @@ impl Amounts {
     /// Reads the next amount. Without a denomination, a whole number counts as whole units, which holds only if
     /// [`Self::end`] confirms it.
     pub(crate) fn read(&mut self, line: u64, unit: Unit, cell: &Cell<'_>) -> Result<Amount, CellAmountError> {
+        let is_zero = || !cell.text.contains(|c: char| c.is_numeric() && c != '0');
+        match self.read_unsigned(line, unit, cell) {
+            // Programs that compute with floating-point numbers write -0.00.
+            Err(CellAmountError::Sum(SumError::Amount(AmountError::Negative(_)))) if is_zero() => Ok(Amount::ZERO),
+            read => read,
+        }
+    }
+
+    /// Reads the amount in a row that gets no money. The cell may be empty or negative, and the cell or the row's
+    /// `currency` may name another unit.
+    pub(crate) fn read_unpaid(
+        &mut self,
+        line: u64,
+        unit: Unit,
+        cell: &Cell<'_>,
+        currency: &str,
+    ) -> Result<StatedBalance, CellAmountError> {
+        if cell.text.is_empty() {
+            return Ok(StatedBalance::Empty);
+        }
+
+        let text = without_plus(cell.text.strip_prefix('\'').unwrap_or(&cell.text));
+        let unsigned = without_minus(&normalize(text));
+        let cell = Cell { text: unsigned.as_deref().unwrap_or(text).into(), ..cell.clone() };
+
+        // In a bank without a unit, only a row that gets money decides which currency the file has.
+        let files_currency = self.currency.clone();
+        let fits = self.check_unit(unit, currency).is_ok();
+        self.currency = files_currency;
+
+        let currency = if fits {
+            match self.read(line, unit, &cell) {
+                Ok(amount) if unsigned.is_some() => return Ok(StatedBalance::Debt(amount)),
+                Ok(amount) => return Ok(StatedBalance::Funds(amount)),
+                Err(error) => other_currency_in(&cell, unit).ok_or(error)?,
+            }
+        } else {
+            currency.to_owned()
+        };
+        if !Unit::may_read(&cell.text) {
+            return Err(CellAmountError::Format(format!("{:?} is not an amount", brief(text, 40))));
+        }
+
+        let sign = if unsigned.is_some() { -1 } else { 1 };
+        let in_unit = |unit| Some((unit, sign * i128::from(self.readings(unit, &cell.text).next()?.units())));
+        Ok(StatedBalance::Foreign(unit_named(&currency).filter(|other| *other != unit).and_then(in_unit)))
+    }
+
+    fn read_unsigned(&mut self, line: u64, unit: Unit, cell: &Cell<'_>) -> Result<Amount, CellAmountError> {
         let text = without_plus(cell.text.strip_prefix('\'').unwrap_or(&cell.text));
         let CellType::Number(number) = &cell.kind else { return Ok(self.read_text(line, unit, text)?) };
         let in_cents = self.denomination().is_some_and(|denomination| denomination.is_cents);
@@ -162,6 +224,20 @@ impl Amounts {
         let advice = format!("or say what the whole column counts: --amounts-in {name}, or the title amount ({name})");
         Some((line, format!("{error}, {advice}")))
     }
+}
+
+/// Returns the currency that a cell names or shows beside its number, unless that is the currency of `unit`.
+fn other_currency_in(cell: &Cell<'_>, unit: Unit) -> Option<String> {
+    let shown = normalize(if let CellType::Number(number) = &cell.kind { number.text() } else { &cell.text });
+    let (before, after) = shown.split_once(number_in(&shown))?;
+    let mut names = before.split_whitespace().chain(after.split_whitespace());
+    names.find(|name| !unit.is_none() && is_currency(name) && !is_name_of(unit, name)).map(str::to_owned)
+}
+
+/// Returns the unit of the bank that has this name, or else the currency with this code.
+fn unit_named(name: &str) -> Option<Unit> {
+    let of_bank = UnitTable::with_current(|units| units.iter().find(|unit| !unit.is_none() && is_name_of(*unit, name)));
+    of_bank.or_else(|| name.to_ascii_uppercase().parse().ok())
 }
 
 fn read_cents(unit: Unit, text: &str) -> Result<Amount, SumError> {

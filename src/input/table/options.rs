@@ -9,7 +9,7 @@ use encoding_rs::{Encoding, UTF_8};
 use super::columns::{is_title, is_title_among};
 use super::control::ControlTotals;
 use super::workbook::Sheet;
-use super::{Denomination, ProvenMark};
+use super::{DateOrder, Denomination, ProvenMark};
 use crate::types::{AccountId, NameError, NodeId};
 
 /// Facts about a table that its header does not tell.
@@ -77,6 +77,12 @@ pub(crate) struct TableOptions {
     /// The `--only` flags for a table of accounts.
     #[arg(skip)]
     pub only: Vec<String>,
+    /// The current time, in milliseconds since 1970. A date that marks a card as dead must be in the past.
+    #[arg(skip)]
+    pub now_ms: u64,
+    /// The order of day and month in such dates, if the user has named it.
+    #[arg(skip)]
+    pub date_order: Option<DateOrder>,
 }
 
 /// A column that the user has named.

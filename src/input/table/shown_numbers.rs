@@ -3,6 +3,7 @@
 use super::denomination::{is_cents, is_known_label, is_name_of};
 use super::workbook::{LOCAL_CURRENCY, Position};
 use crate::types::Unit;
+use crate::types::amount::without_minus;
 use crate::types::number::{DecimalMark, normalize, number_in, split_decimals};
 use crate::types::text::brief;
 
@@ -24,9 +25,10 @@ impl ShownNumber {
     pub(super) fn new(at: Position, value: &str, shown: Option<&str>) -> Result<Self, String> {
         let mut number = Self { at, text: brief(shown.unwrap_or(value), 40), has_decimals: false, labels: Vec::new() };
         let Some(shown) = shown else { return Ok(number) };
-        // A negative amount gets its own error later.
-        if value.starts_with('-') {
-            return Ok(number);
+        // A negative amount gets its own error later, unless its row gets no money. Then its format matters.
+        if let Some(unsigned) = value.strip_prefix('-') {
+            let shown = without_minus(shown).unwrap_or_else(|| shown.to_owned());
+            return Ok(Self::new(at, unsigned, Some(&shown)).unwrap_or(number));
         }
 
         let normal = normalize(shown);
@@ -53,6 +55,11 @@ impl ShownNumber {
         let labels = labels.map(|label| label.trim_matches(['.', ',', '\'', '’', '+']));
         number.labels = labels.filter(|label| !label.is_empty()).map(str::to_owned).collect();
         Ok(number)
+    }
+
+    /// Returns the text that the cell shows, without a minus.
+    pub(super) fn text(&self) -> &str {
+        &self.text
     }
 
     /// Returns true if the format shows that the number counts whole units, by decimals or by a currency. Unknown

@@ -15,8 +15,8 @@ use super::control::{ControlTotals, sum_text};
 use super::skipped::excerpt;
 use super::workbook::Formula;
 use super::{
-    Amounts, Cell, ColumnKind, Header, Layout, Separator, SheetReader, SkippedRows, SumLabel, TableOptions, cells,
-    names_account,
+    Amounts, Cell, ColumnKind, Header, Layout, Separator, SheetReader, SkippedRows, StatedBalance, SumLabel,
+    TableOptions, cells, names_account,
 };
 use crate::types::{Amount, NodeId, Unit};
 
@@ -28,6 +28,8 @@ const CONFIRMATION_ADVICE: &str = "Delete the row if it is a summary, or, if it 
 pub(crate) struct Totals {
     /// The sums by the name of their unit: since the last totals row, since the last header, and in the whole file.
     by_unit: BTreeMap<String, (Unit, [Sum; 3])>,
+    /// The sums of the unpaid amounts that are in another unit than their accounts, by the name of that unit.
+    foreign_by_unit: BTreeMap<String, (Unit, i128)>,
     has_totals_row: bool,
     /// The first row that adds up the rows above it, and is named like an account.
     summing_row: Option<DoubtfulRow>,
@@ -50,7 +52,7 @@ pub(crate) struct Totals {
 #[derive(Clone, Debug, Default)]
 struct Sum {
     rows: u64,
-    amount: u128,
+    amount: i128,
     /// The first of these rows that no total covers.
     uncovered: Option<DoubtfulRow>,
 }
@@ -89,6 +91,7 @@ impl Totals {
     pub(crate) fn new<K: ColumnKind>(layout: &Layout<K>, options: &TableOptions) -> Self {
         Self {
             by_unit: BTreeMap::new(),
+            foreign_by_unit: BTreeMap::new(),
             has_totals_row: false,
             summing_row: None,
             confirmed_total: None,
@@ -105,6 +108,31 @@ impl Totals {
 
     /// Adds a row of data. `text` is the name of its account as it is written, or the whole row of a payment.
     pub(crate) fn add(&mut self, line: u64, text: &str, unit: Unit, amount: Amount) {
+        self.add_signed(line, text, unit, amount.units().into());
+    }
+
+    /// Like [`Self::add`], for a balance that may be empty, negative or in another currency.
+    pub(crate) fn add_balance(&mut self, line: u64, name: &str, unit: Unit, balance: StatedBalance) {
+        let amount = match balance {
+            StatedBalance::Funds(amount) => i128::from(amount.units()),
+            StatedBalance::Debt(amount) => -i128::from(amount.units()),
+            StatedBalance::Empty | StatedBalance::Foreign(None) => 0,
+            StatedBalance::Foreign(Some((other, amount))) => {
+                self.foreign_by_unit.entry(other.name().to_owned()).or_insert((other, 0)).1 += amount;
+                0
+            }
+        };
+        self.add_signed(line, name, unit, amount);
+    }
+
+    /// Changes the sum of the whole file, because a whole column has shown that an amount means something else.
+    pub(crate) fn correct(&mut self, unit: Unit, change: i128) {
+        if let Some((_, [.., all])) = self.by_unit.get_mut(unit.name()) {
+            all.amount += change;
+        }
+    }
+
+    fn add_signed(&mut self, line: u64, text: &str, unit: Unit, amount: i128) {
         let is_account = self.accounts_per_row == 1;
         self.has_worded_names |= is_account && !self.is_code(text);
         self.last_line = line;
@@ -115,7 +143,7 @@ impl Totals {
         };
         for sum in sums {
             sum.rows += 1;
-            sum.amount += u128::from(amount.units());
+            sum.amount += amount;
             if sum.uncovered.is_none() && !(is_account && is_confirmed(text)) {
                 sum.uncovered = Some(DoubtfulRow { line, text: excerpt(text) });
             }
@@ -229,7 +257,8 @@ impl Totals {
     fn check_control(&self, amounts: &Amounts) -> Result<(), String> {
         let rows = self.by_unit.values().map(|(_, [.., all])| all.rows).sum();
         let sums: Vec<_> = self.by_unit.values().map(|(unit, [.., all])| (*unit, all.amount)).collect();
-        self.control.check(rows, &sums, amounts)
+        let foreign: Vec<_> = self.foreign_by_unit.values().copied().collect();
+        self.control.check(rows, &sums, &foreign, amounts)
     }
 
     /// Returns true if the control totals leave no room for another row.
@@ -249,8 +278,9 @@ impl Totals {
         let Some(sum) = self.by_unit.get(key.unit.name()).map(|(_, sums)| &sums[key.scope]) else { return false };
         let first = cells.iter().map(|cell| &*cell.text).find(|text| !text.is_empty());
         let has_sum_word = accounts.iter().copied().chain(first).any(|name| SumLabel::of(name).has_sum_word());
-        let stands_out =
-            |name: &&str| self.is_no_account(name) || !self.is_code(name) || may_be_total(name, key.unit, sum.amount);
+        let stands_out = |name: &&str| {
+            self.is_no_account(name) || !self.is_code(name) || may_be_total(name, key.unit, sum.amount.unsigned_abs())
+        };
 
         // The control totals would fit both readings of a row of 0.
         sum.amount > 0 && (has_formula || has_sum_word || sum.rows > 1 && accounts.iter().all(stands_out))
@@ -290,7 +320,7 @@ impl Totals {
     fn find_sum<I: Iterator<Item = Amount>>(&self, readings: impl Fn(Unit) -> I) -> Option<SumKey> {
         self.by_unit.values().find_map(|(unit, sums)| {
             let is_total =
-                |sum: &Sum| readings(*unit).any(|total| !self.compares || u128::from(total.units()) == sum.amount);
+                |sum: &Sum| readings(*unit).any(|total| !self.compares || i128::from(total.units()) == sum.amount);
             Some(SumKey { unit: *unit, scope: sums.iter().rposition(|sum| sum.rows > 0 && is_total(sum))? })
         })
     }

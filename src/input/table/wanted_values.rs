@@ -51,6 +51,11 @@ impl WantedValues {
         self.values.contains(&comparable(value))
     }
 
+    /// Returns the values, in the form in which they are compared.
+    pub(crate) fn iter(&self) -> impl Iterator<Item = WantedValue<'_>> {
+        self.values.iter().map(|value| WantedValue(value))
+    }
+
     /// Fails if a cell is none of the values, although the user may have meant it.
     pub(crate) fn check(&self, value: &str) -> Result<(), String> {
         if value.contains(char::REPLACEMENT_CHARACTER) && !self.values.iter().all(|wanted| wanted.is_ascii()) {
@@ -65,6 +70,22 @@ impl WantedValues {
             ));
         }
         Ok(())
+    }
+}
+
+/// One value of a flag.
+pub(crate) struct WantedValue<'a>(pub(crate) &'a str);
+
+impl WantedValue<'_> {
+    pub(crate) fn matches(&self, cell: &str) -> bool {
+        self.0 == comparable(cell)
+    }
+
+    /// Returns true if a cell has the same letters and digits, as `on-hold` and `on hold` do.
+    pub(crate) fn resembles(&self, cell: &str) -> bool {
+        let letters = |text: &str| text.replace(|c: char| !c.is_alphanumeric(), "");
+        let wanted = letters(self.0);
+        !wanted.is_empty() && wanted == letters(&comparable(cell))
     }
 }
 

@@ -34,8 +34,8 @@ home site, or a total that does not add up. Titles and correct totals are skippe
 
 A card whose status is not known to be good gets no balance. The command asks if a status is unknown, because it cannot
 load that card later, and before it leaves out expiry dates, which a genesis file cannot have. A script stops instead,
-unless it passes --yes. With --only, you say which values are good, as in paxbank open. A column that --ignore-column
-names is not examined.
+unless it passes --yes. --only names the good states, or selects a part of the list, as in paxbank open. A column that
+--ignore-column names is not examined.
 
 Exit status: 0 success, 2 usage error, an invalid row or an unanswered question.";
 
@@ -87,14 +87,17 @@ impl MakeGenesis {
         }
 
         let name = shown(&self.file);
-        let options = TableOptions { drops_notes: true, only: self.only, ..self.table };
+        let options = TableOptions { drops_notes: true, only: self.only, now_ms: system_clock_ms(), ..self.table };
         let (input, options) = opened(&self.file, &options)?;
         let invalid = |error: TableError| CommandFailure::usage(format!("{name}, {error}"));
         let mut table = AccountSheet::read_with_options(input, &nodes, self.home, &options).map_err(invalid)?;
-        table.withhold_inactive(system_clock_ms(), None, |_| false).map_err(invalid)?;
+        table.withhold_inactive(|_| false).map_err(invalid)?;
         let genesis = table.genesis(&nodes).map_err(|error| CommandFailure::usage(format!("--nodes: {error}")))?;
 
         report_reading(&table, "the file has each old name in a comment");
+        if let Some(left_out) = table.inactive.left_out_text() {
+            remark(left_out);
+        }
         if !table.notes.is_empty() {
             remark("the notes are left out, because an opening balance has none");
         }
@@ -112,7 +115,7 @@ impl MakeGenesis {
         let mut json = json!({
             "cluster": genesis.id(), "accounts": genesis.balances().len(),
             "renamed": renamed_json(&table), "skipped": table.skipped.json(), "genesis": human,
-            "inactive": table.inactive.json(),
+            "inactive": table.inactive.json(), "left_out": table.inactive.left_out.len(),
         });
         set_totals(&mut json, genesis.totals());
         Ok(Report { human, json }.into())

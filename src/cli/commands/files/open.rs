@@ -6,6 +6,7 @@ mod dead_cards;
 mod doubts;
 mod earlier_money;
 mod funds;
+mod left_out;
 mod outlook;
 mod packs;
 mod plan;
@@ -54,6 +55,7 @@ const EXAMPLES: &str = "Examples:
   paxbank open cards.csv --from A --expect-total 77.50 --expect-rows 3      sends nothing unless both match
   paxbank open old.csv --from A --home A --prefix card-      loads the row 1001,50 into card-1001@A
   paxbank open cards.csv --from A --only 'Status=active,on hold'      the cards with other values get no money
+  paxbank open cards.csv --from B --home B --only Store=south      leaves out the rows of the other stores
   paxbank open cards.xlsx --from A --update        also updates expiry dates and refills of existing cards
   paxbank open export.csv --from A --home A --column account=Id --amounts-in EUR --dry-run
                                        shows how a shop's export is read, and sends nothing";
@@ -75,11 +77,15 @@ if it would override the file's dates, or if no till could charge the cards. A s
 unless it passes --yes. A dry run reports these questions.
 
 A card that has expired, or whose status is not known to be good, is opened without its balance, and the other rows are
-loaded. An unknown status gives the exit status 1, and so does a dead card that can still pay, for which the command
-prints how to freeze it. With --only, you say which values of a column are good, and all other cards count as dead.
-Letter case does not matter, a value may be empty, and one with a comma needs double quotes. A column such as
-Wallet status that seems to show dead cards rejects the file, unless --only or --ignore-column names it, or the file
-also has a plain status column.
+loaded. An unknown status gives the exit status 1. So does a dead card that can still pay and has an import's load,
+money from the genesis or a refill, and the command prints how to freeze it. Other dead cards that can pay are only
+listed. A column such as Wallet status that seems to show dead cards rejects the file, unless --only or --ignore-column
+names it, or the file also has a plain status column.
+
+With --only, you say which values of a column are good. Letter case does not matter, a value may be empty, and one with
+a comma needs double quotes. Under a title such as Status or Blocked, all other cards count as dead. Under a title such
+as Store or Currency, their rows are left out, and their accounts are not opened. Dead and left-out rows may have an
+empty or negative balance, or another currency. --expect-rows and --expect-total still count them.
 
 The column note becomes the note of the payment, and expires becomes the expiry date of a new or blank account. The
 columns refill to, refill every, refill from, refill start and refill next work like the flags of paxbank refill, but
@@ -272,15 +278,17 @@ impl OpenAccount {
                     may_name_existing_accounts: true,
                     prefix: self.prefix.unwrap_or_default(),
                     only: self.only,
+                    date_order: self.date_order,
                     ..table
                 };
                 let table = opener.read(&file, &options, dry_run).await?;
+                let left_out = opener.count_left_out(&table).await;
                 if dry_run {
                     let effects = opener.foresee(&table).await;
                     opener.warn_of_funds(&table, &effects).await;
-                    Ok(plan::preview(&table, &opener.schedules, &effects, from).into())
+                    Ok(plan::preview(&table, &opener.schedules, &effects, &left_out, from).into())
                 } else {
-                    Ok(opener.run(&table).await)
+                    Ok(opener.run(&table, &left_out).await)
                 }
             }
         }

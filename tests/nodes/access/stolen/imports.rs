@@ -58,7 +58,7 @@ async fn a_client_that_may_not_read_a_dead_card_is_told_to_check_it() {
 
     let import = "printf '%s\\n' card,balance,status card-1,50,blocked card-2,7,active \
                   | PAXBANK_TOKEN=pxb_of_the_importer paxbank open - --from A 2> warnings \
-                  && grep 'may not read 1 account (card-1@A)' warnings";
+                  && grep 'cannot check 1 account (card-1@A)' warnings";
     office.ok(import).await;
 }
 

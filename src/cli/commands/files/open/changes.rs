@@ -5,8 +5,7 @@ use std::cell::Cell;
 use futures_util::StreamExt as _;
 use futures_util::stream::iter;
 
-use super::dead_cards::freeze_command;
-use super::outlook::{EarlierMoney, RowEffects, Update};
+use super::outlook::{DeadCard, EarlierMoney, RowEffects, Update};
 use super::plan::{Card, cards};
 use super::schedules::{Differences, RowSchedule};
 use super::table::{ACCOUNTS_IN_FLIGHT, TableOpener, check_approved};
@@ -56,7 +55,7 @@ impl TableOpener {
                     if effects.updated.refill {
                         present.refill.clone_from(&schedule.refill);
                     }
-                    effects.freeze_command = freeze_command(&card, &present);
+                    effects.dead_card = self.judge_dead_card(&card, &present).await.unwrap_or(Some(DeadCard::Unread));
 
                     self.foresee_load(&card, effects).await
                 }

@@ -8,6 +8,7 @@ use super::packs::WAYS_TO_KEEP_DATES;
 use super::schedules::{Differences, PackEnd, RowSchedule};
 use crate::cli::remark;
 use crate::output::render::set_amount;
+use crate::types::shell::paxbank;
 use crate::types::{AccountId, Amount, Unit, sum};
 
 /// Number of accounts that a warning lists.
@@ -18,6 +19,17 @@ const ACCOUNTS_SHOWN: usize = 20;
 pub(super) enum EarlierMoney {
     NotLoaded,
     LoadedOnTop,
+}
+
+/// An existing account whose row is dead, and that can or may still pay.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum DeadCard {
+    /// The account has an import's load, money from the genesis, or a refill, so it should be frozen.
+    Imported,
+    /// The account has only other money, which is probably newer than its row.
+    FundedOtherwise,
+    /// The account or its history could not be read.
+    Unread,
 }
 
 /// The change that `--update` makes to one account.
@@ -51,10 +63,7 @@ pub(super) struct RowEffects {
     pub(super) will_be_loaded: bool,
     /// True if the account is known to be a pack account.
     pub(super) has_packs: bool,
-    /// The command that freezes the account, if its row is dead and it can still pay.
-    pub(super) freeze_command: Option<String>,
-    /// True if the row is dead, and the client may not read its account.
-    pub(super) may_still_pay: bool,
+    pub(super) dead_card: Option<DeadCard>,
 }
 
 impl RowEffects {
@@ -64,7 +73,7 @@ impl RowEffects {
     }
 
     /// Adds the effects to the JSON of their row.
-    pub(super) fn add_to(&self, row: &mut Value) {
+    pub(super) fn add_to(&self, account: AccountId, row: &mut Value) {
         for (field, differences) in [("differs", self.kept), ("updated", self.updated)] {
             if differences != Differences::default() {
                 row[field] = json!(differences.names());
@@ -76,8 +85,11 @@ impl RowEffects {
         if self.earlier_money.is_some() {
             row["had_money"] = json!(true);
         }
-        if let Some(command) = &self.freeze_command {
-            row["freeze_command"] = json!(command);
+        if let Some(DeadCard::Imported | DeadCard::FundedOtherwise) = self.dead_card {
+            row["can_still_pay"] = json!(true);
+        }
+        if self.dead_card == Some(DeadCard::Imported) {
+            row["freeze_command"] = json!(freeze_command(account));
         }
         if self.first_refill > Amount::ZERO {
             set_amount(row, "first_refill", self.first_refill);
@@ -103,7 +115,8 @@ pub(super) struct Outlook<'a> {
     not_loaded: Vec<AccountId>,
     loaded_on_top: Vec<AccountId>,
     other_loads: Vec<AccountId>,
-    freeze_commands: Vec<&'a str>,
+    imported_dead_cards: Vec<AccountId>,
+    other_dead_cards: Vec<AccountId>,
     unread_dead_cards: Vec<AccountId>,
     is_preview: bool,
 }
@@ -121,8 +134,12 @@ impl<'a> Outlook<'a> {
             None => {}
         }
         self.other_loads.extend(effects.has_other_load.then_some(account));
-        self.freeze_commands.extend(effects.freeze_command.as_deref());
-        self.unread_dead_cards.extend(effects.may_still_pay.then_some(account));
+        match effects.dead_card {
+            Some(DeadCard::Imported) => self.imported_dead_cards.push(account),
+            Some(DeadCard::FundedOtherwise) => self.other_dead_cards.push(account),
+            Some(DeadCard::Unread) => self.unread_dead_cards.push(account),
+            None => {}
+        }
 
         let Some(schedule) = schedule else { return };
         if effects.is_new && schedule.rule_end.is_some() {
@@ -182,10 +199,17 @@ impl<'a> Outlook<'a> {
                 lines.push(format!("  and {} more; --output json lists all", self.updates.len() - shown));
             }
         }
-        if !self.freeze_commands.is_empty() {
-            let count = count_text(self.freeze_commands.len());
+        if !self.other_dead_cards.is_empty() {
+            lines.push(format!(
+                "{} can pay with money that no import has loaded, although the file says not active. The file may be \
+                 older than that money.",
+                list_text(&self.other_dead_cards)
+            ));
+        }
+        if !self.imported_dead_cards.is_empty() {
+            let count = count_text(self.imported_dead_cards.len());
             lines.push(format!("{count} can still pay, although the file says not active. To stop that, run:"));
-            lines.extend(self.freeze_commands.iter().map(|command| format!("  {command}")));
+            lines.extend(self.imported_dead_cards.iter().map(|account| format!("  {}", freeze_command(*account))));
         }
         lines
     }
@@ -222,7 +246,7 @@ impl<'a> Outlook<'a> {
         }
         if !self.unread_dead_cards.is_empty() {
             remark(format_args!(
-                "this client may not read {} whose rows are not active. Freeze those that have money",
+                "this client cannot check {} whose rows are not active. Freeze those that an import has loaded",
                 list_text(&self.unread_dead_cards)
             ));
         }
@@ -264,6 +288,10 @@ impl<'a> Outlook<'a> {
             ));
         }
     }
+}
+
+fn freeze_command(account: AccountId) -> String {
+    paxbank("freeze").arg(account).to_string()
 }
 
 fn count_text(count: usize) -> String {

@@ -2,6 +2,7 @@
 
 use serde_json::{Value, json};
 
+use super::left_out::LeftOutRows;
 use super::outlook::{Outlook, RowEffects};
 use super::schedules::Schedules;
 use super::spelling::Spelling;
@@ -85,6 +86,7 @@ pub(super) fn preview(
     table: &AccountSheet,
     schedules: &Schedules,
     effects: &[RowEffects],
+    left_out: &LeftOutRows<'_>,
     payer: Option<AccountId>,
 ) -> Report {
     let mut outlook = Outlook::preview();
@@ -104,6 +106,7 @@ pub(super) fn preview(
     let from = payer.map_or_default(|payer| format!(", from {payer}"));
     let accounts = if count == 1 { "account" } else { "accounts" };
     lines.push(format!("\n{count} {accounts} with {} in all{from}. Nothing was sent.", totals.join(" and ")));
+    lines.extend(left_out.line());
     lines.extend(outlook.lines());
     lines.extend(table.unknown_states());
 
@@ -122,7 +125,7 @@ pub(super) fn preview(
         }
         set_amount(&mut json, "balance", balance);
         set_unit(&mut json, account);
-        effects.add_to(&mut json);
+        effects.add_to(account, &mut json);
         json
     };
 
@@ -132,6 +135,7 @@ pub(super) fn preview(
     });
     let unit = payer.map_or_else(Unit::current, Unit::of);
     outlook.add_to(&mut json, unit);
+    left_out.add_to(&mut json);
     let total = table.totals.get(unit.name());
     set_amount(&mut json, "total", total.map_or(Amount::ZERO, |(_, total)| *total));
     if let Some(payer) = payer {

@@ -126,7 +126,7 @@ impl ScheduleReader<'_> {
     /// Reads the ends and refills of a table, and prints the warnings about them. Expired and inactive accounts
     /// lose their balances, and inactive ones their refills too.
     pub(super) fn read(&self, table: &mut AccountSheet) -> Result<Schedules, TableError> {
-        let rows = std::mem::take(&mut table.schedules);
+        let mut rows = std::mem::take(&mut table.schedules);
         let all_dates = rows.iter().flat_map(|row| {
             let cells = [&row.expires, &row.refill_start, &row.refill_next];
             cells.into_iter().flatten().map(|text| (row.line, text.as_str()))
@@ -152,6 +152,7 @@ impl ScheduleReader<'_> {
         }
         self.withhold_inactive(table, &mut schedules)?;
 
+        rows.retain(|row| schedules.contains_key(&row.account));
         warn_of_cells(&rows, &schedules);
         self.add_pack_ends(table, &mut schedules);
         self.add_rule_ends(table, &mut schedules);
@@ -160,7 +161,8 @@ impl ScheduleReader<'_> {
 
     fn withhold_inactive(&self, table: &mut AccountSheet, schedules: &mut Schedules) -> Result<(), TableError> {
         let has_refill = |account| schedules.get(&account).is_some_and(|row| row.refill.is_some() && !row.has_expired);
-        table.withhold_inactive(self.now_ms, self.date_order, has_refill)?;
+        table.withhold_inactive(has_refill)?;
+        schedules.retain(|account, _| !table.inactive.left_out.contains(account));
 
         // Such a row neither starts a refill nor stops one.
         for account in table.inactive.accounts() {

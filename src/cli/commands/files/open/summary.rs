@@ -2,7 +2,8 @@
 
 use serde_json::json;
 
-use super::outlook::{Outlook, RowEffects};
+use super::left_out::LeftOutRows;
+use super::outlook::{DeadCard, Outlook, RowEffects};
 use super::schedules::Schedules;
 use crate::cli::commands::files::genesis::renamed_json;
 use crate::cli::{CommandFailure, Finished, Report};
@@ -37,7 +38,7 @@ impl RowResult {
         let mut json = json!({ "account": self.account, "opened": word(self.opened), "loaded": word(self.loaded) });
         set_amount(&mut json, "balance", self.balance);
         set_unit(&mut json, self.account);
-        self.effects.add_to(&mut json);
+        self.effects.add_to(self.account, &mut json);
 
         let has_set_end = self.effects.is_new || self.effects.updated.end;
         if has_set_end
@@ -54,11 +55,12 @@ impl RowResult {
 }
 
 /// Returns the failed rows and the totals. The exit status is the highest of all rows, and 1 for an unknown state
-/// or a dead card that can still pay.
+/// or a dead card that should be frozen.
 pub(super) fn summary(
     rows: &[RowResult],
     table: &AccountSheet,
     schedules: &Schedules,
+    left_out: &LeftOutRows<'_>,
     payer: Option<AccountId>,
 ) -> Finished {
     let mut outlook = Outlook::default();
@@ -88,6 +90,7 @@ pub(super) fn summary(
         loaded(Done::Before).count(),
         failures.len()
     ));
+    lines.extend(left_out.line());
     lines.extend(outlook.lines());
     let unknown_states = table.unknown_states();
     lines.extend(unknown_states.clone());
@@ -103,11 +106,13 @@ pub(super) fn summary(
     });
     set_amount(&mut json, "paid", paid);
     outlook.add_to(&mut json, unit);
+    left_out.add_to(&mut json);
     if let Some(payer) = payer {
         set_unit(&mut json, payer);
     }
 
-    let needs_person = unknown_states.is_some() || rows.iter().any(|row| row.effects.freeze_command.is_some());
+    let needs_person =
+        unknown_states.is_some() || rows.iter().any(|row| row.effects.dead_card == Some(DeadCard::Imported));
     let status = failures.iter().map(|(_, failure)| failure.status).fold(u8::from(needs_person), u8::max);
     Finished { report: Some(Report { human: lines.join("\n"), json }), status }
 }

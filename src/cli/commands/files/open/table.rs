@@ -18,6 +18,7 @@ use futures_util::stream::iter;
 use tokio::sync::Semaphore;
 
 use super::earlier_money::{Funding, SharedSettlement, not_loaded};
+use super::left_out::LeftOutRows;
 use super::outlook::{EarlierMoney, RowEffects};
 use super::packs::replace_expiry_hint;
 use super::plan::{Card, cards, note_warnings};
@@ -101,7 +102,7 @@ struct RowInProgress {
 
 impl TableOpener {
     /// Opens and loads the accounts of a table.
-    pub(super) async fn run(&self, table: &AccountSheet) -> Finished {
+    pub(super) async fn run(&self, table: &AccountSheet, left_out: &LeftOutRows<'_>) -> Finished {
         let bar = progress(table.accounts().len() as u64, "accounts");
         let batches = iter(cards(table)).chunks(ACCOUNTS_IN_FLIGHT / BATCHES_IN_FLIGHT);
         let batches = batches.map(|batch| self.run_batch(batch)).buffered(BATCHES_IN_FLIGHT);
@@ -124,7 +125,7 @@ impl TableOpener {
                  --load-anyway"
             ));
         }
-        summary(&rows, table, &self.schedules, self.from)
+        summary(&rows, table, &self.schedules, left_out, self.from)
     }
 
     /// Reads and checks a whole table, prints the warnings about it, and asks about any doubts. A preview needs no
@@ -150,13 +151,15 @@ impl TableOpener {
             )));
         }
 
-        let table = AccountSheet::read_with_options(input, &nodes, self.home, &options);
+        // New ids have the time of the nodes.
+        let now_ms = self.client.new_id().unix_ms();
+        let table = AccountSheet::read_with_options(input, &nodes, self.home, &TableOptions { now_ms, ..options });
         let invalid = |error| CommandFailure::usage(format!("{shown}, {error}"));
         let mut table = table.map_err(invalid)?;
 
         // All later checks need the final names.
         let access = self.till_access(&table).await;
-        let kept_names = self.name_cards(&mut table, &access, &shown).await?;
+        let mut kept_names = self.name_cards(&mut table, &access, &shown).await?;
         self.check_sums(&table, &shown).await?;
 
         self.rules = match self.client.expiry_rules(self.within).await {
@@ -164,12 +167,11 @@ impl TableOpener {
             Err(_) if table.schedules.is_empty() => Vec::new(),
             rules => rules?,
         };
-        // New ids have the time of the nodes.
-        let now_ms = self.client.new_id().unix_ms();
         let rules = &self.rules;
         let reader = ScheduleReader { rules, zone: &self.zone, date_order: self.date_order, from: self.from, now_ms };
         self.schedules = reader.read(&mut table).map_err(invalid)?;
         replace_expiry_hint(&mut table, rules);
+        kept_names.retain(|name| !table.inactive.left_out.contains(&name.former));
 
         if self.from.is_some() || !is_preview {
             self.check_payer(&table, &shown)?;

@@ -1,5 +1,7 @@
 //! Tests `--only`, the columns that may show dead cards, and dead rows whose accounts can still pay.
 
+mod split_lists;
+
 use super::*;
 
 const LOAD: &str = "open file --home A --from A";
@@ -17,7 +19,7 @@ async fn genesis(flags: &str, content: impl AsRef<[u8]>) -> Answer {
     desk.run_words(["genesis", "file", "--nodes", "A"].into_iter().chain(flags.split_terminator('|'))).await
 }
 
-/// Returns `+` for each card that has money in a genesis file, and `-` for each other card.
+/// Returns `+` for each card that has money in a genesis file, and `-` for each other card in it.
 #[track_caller]
 fn funded(answer: &Answer) -> String {
     let genesis = answer.json["genesis"].as_str().unwrap_or_else(|| panic!("{answer:?}"));
@@ -31,16 +33,20 @@ async fn only_the_rows_with_a_wanted_value_in_each_named_column_get_money() {
         ("--only=status=LIVE, on hold", "Balance;Status", "live|On Hold|active|", "++--"),
         ("--only=Status=blocked", "Balance;Status", "blocked|active", "+-"),
         ("--only=Status=a|--only=STATUS=b", "Balance;Status", "a|b|c", "++-"),
-        ("--only=Kind=a|--only=Shop=1", "Balance;Kind;Shop", "a;1|a;2|b;1", "+--"),
-        ("--only=Gone at=", "Balance;Gone at", "|2020-01-31|\\N", "+-+"),
+        ("--only=Kind=a|--only=Shop=1", "Balance;Kind;Shop", "a;1|a;2|b;1", "+"),
+        ("--only=Blocked at=", "Balance;Blocked at", "|2020-01-31|\\N", "+-+"),
         ("--only=Status=a,", "Balance;Status", "a||b", "++-"),
         ("--only=État=GÜLTIG,GROSS", "Balance;État", "gültig|gu\u{308}ltig|groß|gultig", "+++-"),
-        ("--only=Aktiv (1=ja, 0=nein)=1", "Balance;Aktiv (1=ja, 0=nein)", "1|0", "+-"),
-        ("--only=Rule=a=b", "Balance;Rule", "a=b|a", "+-"),
+        ("--only=Aktiv (1=ja, 0=nein)=1", "Balance;Aktiv (1=ja, 0=nein)", "1|0", "+"),
+        ("--only=Rule=a=b", "Balance;Rule", "a=b|a", "+"),
         ("--only=Status=\"sold, paid\",new", "Balance;Status", "sold, paid|new|sold", "++-"),
         ("--only=Status #2=a", "Balance;Status #1;Status #2", "active;a|active;b", "+-"),
         ("--only=Status=a|--ignore-column=Status", "Balance;Status", "a|b", "+-"),
         ("--only=Status=a|--column=note=Status", "Balance;Status", "a|b", "+-"),
+        // A value without a row is no mistake, unless it resembles one that is excluded and has money.
+        ("--only=Status=a,on hold,✓", "Balance;Status", "a|held|", "+--"),
+        ("--only=Status=on hold,on-hold", "Balance;Status", "on-hold|b", "+-"),
+        ("--only=Status=on hold", "Balance;Status", "on hold|on-hold", "+-"),
         // The lists still judge the other columns.
         ("--only=Status=a", "Balance;Status;Active", "a;yes|a;no", "+-"),
     ] {
@@ -63,6 +69,12 @@ async fn a_filter_that_may_be_a_mistake_rejects_the_file_even_with_yes() {
         ("--only=Status", states.as_str(), "such as 'Status=active,open'"),
         ("--only=Status=\"Active", states.as_str(), "lacks a closing quote"),
         ("--only=Status=a", "Card,Balance,Status,Status\ngift-1,7,a,b", "2 columns have the title"),
+        (
+            "--only=Status=a,on hold",
+            "Card,Balance,Status\ngift-1,7,a\ngift-2,7,On-Hold",
+            "line 3: --only has \"on hold\"",
+        ),
+        ("--only=Shop=a|--only=Shop=st.anne", "Card,Balance,Shop\ngift-1,7,a\ngift-2,7,St Anne", "has \"St Anne\""),
         ("--only=Status=a", "gift-1,7", "needs a header"),
         ("--only=Status=a", "Card,Balance,Status\ngift-1,7,a\nCard,Balance\ngift-2,7", "line 3: --only"),
         ("--only=Status=new,sold, paid", "Card;Balance;Status\ngift-1;7;new\ngift-2;7;Sold, paid", "double quotes"),
@@ -80,13 +92,13 @@ async fn a_filter_that_may_be_a_mistake_rejects_the_file_even_with_yes() {
 #[tokio::test]
 async fn a_filter_compares_what_a_workbook_shows() {
     let row = |state: Cell| [number(7.0), state];
-    let codes = cards(["Balance", "Level"], &[row(formatted(1.0, "000", "001")), row(number(2.0)), row(number(3.0))]);
-    let reasons = cards(["Balance", "Reason"], &[row(text("fraud")), row(text("")), row(text(""))]);
+    let codes = cards(["Balance", "Status"], &[row(formatted(1.0, "000", "001")), row(number(2.0)), row(number(3.0))]);
+    let reasons = cards(["Balance", "Blocked"], &[row(text("fraud")), row(text("")), row(text(""))]);
     let merged = Sheet { merged: vec![[2, 1, 2]], ..reasons };
 
     for format in FORMATS {
-        assert_eq!(funded(&genesis("--only=Level=001,2", codes.write(format)).await), "++-", "{format:?}");
-        assert_eq!(funded(&genesis("--only=Reason=", merged.write(format)).await), "--+", "{format:?}");
+        assert_eq!(funded(&genesis("--only=Status=001,2", codes.write(format)).await), "++-", "{format:?}");
+        assert_eq!(funded(&genesis("--only=Blocked=", merged.write(format)).await), "--+", "{format:?}");
     }
 }
 
@@ -218,4 +230,52 @@ async fn open_loads_a_filtered_card_once_its_value_is_wanted() {
         assert_eq!((answer.status, &answer.json["paid"]), (status, &paid), "{answer:?}");
     }
     desk.assert_refuses_text("open gift-9@A --only Phase=a", "", "are for a FILE").await;
+}
+
+#[tokio::test]
+async fn a_dead_card_that_only_a_till_has_loaded_is_listed_without_a_command() {
+    let (_bank, desk) = bank().await;
+    let list = "Card,Value,Status\ngift-1,7.00,Active\ngift-2,7.00,Redeemed\ngift-3,0,Inactive";
+    desk.assert_accepts_text(LOAD, list).await;
+    for card in ["gift-2@A", "gift-3@A"] {
+        assert_eq!(desk.run(&format!("transfer B {card} 5.00 --wait settled")).await.status, 0);
+        assert_eq!(desk.balance(card).await, 500);
+    }
+
+    for flags in ["", " --dry-run"] {
+        let answer = desk.read(&format!("{LOAD}{flags}"), list).await;
+        let listed: Value =
+            answer.rows().iter().map(|row| json!([row["can_still_pay"], row["freeze_command"]])).collect();
+        assert_eq!((answer.status, listed), (0, json!([[null, null], [true, null], [true, null]])), "{answer:?}");
+    }
+
+    // The account of the site C has its money from the genesis.
+    let answer = desk.read(LOAD, "Card,Value,Status\ngift-1,7.00,Active\nC,7.00,Blocked").await;
+    assert_eq!((answer.status, &answer.rows()[1]["freeze_command"]), (1, &json!("paxbank freeze C")), "{answer:?}");
+}
+
+#[tokio::test]
+async fn a_cell_with_several_card_numbers_rejects_the_file() {
+    let list = |cell: &str| format!("Card,Balance\n60010001,7\n\"{cell}\",5");
+    for cell in [
+        "60010002,60010007",
+        "'60010002; 60010007",
+        "1001|1002|1003",
+        "6001 0002 0003 0004, 6001 0002 0003 0005",
+        "GC-7K2M,GC-9X4P",
+        "GC 1001;GC 1002",
+        "60010002 (lost), 60010007",
+        "60010002@A,60010007@A",
+        "60010002，60010007",
+    ] {
+        let answer = genesis("--yes", list(cell)).await;
+        assert!(answer.status == 2 && answer.said.contains("has several numbers"), "{cell}: {answer:?}");
+    }
+
+    for cell in ["Smith, Ann", "6001 0002 0003 0004", "6001-0002-0003", "Room 12, Bed 3", "Li, 1984", "'60,010,002"] {
+        assert_eq!(genesis("", list(cell)).await.json["total"], 12, "{cell}");
+    }
+    for (cell, advice) in [("60,010,002", "Write 60010002 in a column"), ("101,102", "Write 101102 in a column")] {
+        assert!(genesis("", list(cell)).await.said.contains(advice), "{cell}");
+    }
 }
