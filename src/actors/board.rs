@@ -30,6 +30,7 @@ pub(crate) use time::{TimeKeeper, TimeKnown};
 
 use super::index::IndexHealth;
 use super::message::Applied;
+use super::shared::suspension::Suspension;
 use super::shared::time_left::BlockProgress;
 use crate::ledger::Totals;
 use crate::ledger::effect::HaltReason;
@@ -172,6 +173,9 @@ pub struct Board {
     /// The sites whose entries wait for their limits (T7).
     waiting_sites: BTreeSet<NodeId>,
     halted: Option<HaltReason>,
+    suspension: Suspension,
+    /// The client addresses of the nodes that know this node with another store.
+    witnesses: BTreeMap<NodeId, String>,
     remark: Remark,
     /// See [`LossWarning`].
     loss_warning: Option<String>,
@@ -262,6 +266,8 @@ impl Board {
             time: TimeKeeper::default(),
             waiting_sites: BTreeSet::new(),
             halted: None,
+            suspension: Suspension::default(),
+            witnesses: BTreeMap::new(),
             remark: Remark::Done,
             loss_warning: None,
             claims: Claims::default(),
@@ -321,6 +327,12 @@ impl Board {
     #[must_use]
     pub(crate) fn indexed_by(self, indexes: Option<Recipient<Applied>>, index_health: Option<IndexHealth>) -> Self {
         Self { indexes, index_health, ..self }
+    }
+
+    /// Makes the status report if the node is suspended (B11).
+    #[must_use]
+    pub(crate) fn with_suspension(self, suspension: Suspension) -> Self {
+        Self { suspension, ..self }
     }
 
     /// Adds each applied block to the ranges by which searches find an id.

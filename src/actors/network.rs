@@ -9,7 +9,8 @@
 //! - [`NetworkTiming`] has its timeouts. [`ReadSent`] returns the last messages, for people who watch.
 //!
 //! The node that joined the bank later dials. If both joined together, the node with the smaller name does. The other
-//! node dials only while it is connected to no peer, or if it is a shop that a voter does not reach (`peers.rs`).
+//! node dials only while it is connected to no peer, if it is a voter without a majority, or if it is a shop that a
+//! voter does not reach (`peers.rs`).
 //!
 //! Both sides begin with a HELLO, which says who they are. Each peer has a link: an actor, PeerLink, that outlives the
 //! connections. It accepts or refuses each new connection ([`crate::paxos::handshake::Link::judge`]). So a wrong
@@ -158,6 +159,8 @@ pub struct TcpNetwork {
     floats: Option<floats::FloatExchange>,
     /// The sender of [`WhenReturned`].
     returned: Option<oneshot::Sender<AdmittedStore>>,
+    /// The voters that have told this voter of a restore, and have not connected since (B11).
+    restored_voters: BTreeSet<NodeId>,
     /// The task that tells the voters why this shop has stopped.
     stop_report: Option<Task>,
     /// Limits the log lines about incoming connections. The field `unsaid` of a line counts those left out before it.
@@ -238,6 +241,7 @@ impl TcpNetwork {
             farewells: None,
             floats: None,
             returned: None,
+            restored_voters: BTreeSet::new(),
             stop_report: None,
             lines: LogLimiter::default(),
             tasks: Vec::new(),

@@ -15,5 +15,6 @@ pub(crate) mod round_cause;
 #[doc(hidden)]
 pub mod steady;
 pub(crate) mod store_health;
+pub(crate) mod suspension;
 pub(crate) mod task;
 pub(crate) mod time_left;

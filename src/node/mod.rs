@@ -580,6 +580,7 @@ impl Node {
             // Only a server fills these in.
             ordinary: Default::default(),
             own_client: None,
+            suspension: Default::default(),
             floats: Default::default(),
             peer_floats: None,
             site_news: None,

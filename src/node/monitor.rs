@@ -38,6 +38,9 @@ pub struct Monitor {
 /// The name for monitors of a node that makes no payments with a reference, because its index is not usable.
 pub(crate) const NO_INDEX: &str = "no_index";
 
+/// The name for monitors of a voter that takes no new orders, because it has heard of a restore (B11).
+pub(crate) const SUSPENDED_STATE: &str = "suspended";
+
 /// Reasons why a node does not serve all of its customers, although it has caught up.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Hindrance {
@@ -125,10 +128,11 @@ impl Monitor {
         self.ledger.send(IsHindered).await.ok()?.then_some(Hindrance::Drained)
     }
 
-    /// Returns the name of the [`Hindrance`], or else [`NO_INDEX`] if that applies.
+    /// Returns the name of the [`Hindrance`], or else [`SUSPENDED_STATE`] or [`NO_INDEX`] if one applies.
     pub(crate) async fn hindrance_name(&self) -> Option<&'static str> {
         match self.hindrance().await {
             Some(hindrance) => Some(hindrance.name()),
+            None if self.service.ports.suspension.is_active() => Some(SUSPENDED_STATE),
             None => (!self.index.as_ref()?.is_usable().await).then_some(NO_INDEX),
         }
     }

@@ -21,7 +21,7 @@ use crate::actors::board::{
     WhenReplaysKnown,
 };
 use crate::actors::index::{Feed, IndexActor, IndexHealth, IndexPort};
-use crate::actors::ledger::{KeepBankFacts, OpenShop, ReadUndrained, ShareTime};
+use crate::actors::ledger::{KeepBankFacts, OpenShop, ReadUndrained, ShareTime, UseSuspension};
 use crate::actors::network::settings::{ToldSettings, VoterAddresses};
 use crate::actors::network::{
     AdmittedStore, AfterRestore, AttachTo, NetworkTiming, OwnBank, SayFarewell, ServeCalls, WhenReturned,
@@ -29,10 +29,11 @@ use crate::actors::network::{
 use crate::actors::shared::counts::{CountWith, Counts};
 use crate::actors::shared::round_cause::ReportSettling;
 use crate::actors::shared::steady::SteadyClock;
+use crate::actors::shared::suspension::Suspension;
 use crate::actors::shared::task::Task;
 use crate::actors::{Board, TcpNetwork};
 use crate::ledger::effect::HaltReason;
-use crate::ledger::{AdvanceAlso, Float, Genesis, LEVEL_BASELINE, Overdraft};
+use crate::ledger::{AdvanceAlso, Float, Genesis, LEVEL_BASELINE, Overdraft, Voters};
 use crate::service::listener::{Drain, ListenerActor};
 use crate::service::{ChainSearches, OwnClient, Service};
 use crate::store::redb::beside;
@@ -191,7 +192,8 @@ impl Server {
         let saved_time = time_keeper.saved.clone();
         let ids_file = index_place.path.as_ref().ok().map(|index| beside(index, ".ids"));
         let searches = Arc::<ChainSearches>::default();
-        let board = board.with_id_ranges(searches.ranges.clone());
+        let suspension = Suspension::default();
+        let board = board.with_id_ranges(searches.ranges.clone()).with_suspension(suspension.clone());
         let board = board.with_absences(absences.unwrap_or_default()).with_time_keeper(time_keeper);
         let board =
             board.indexed_by(index.as_ref().ok().map(|index| index.clone().recipient()), index_health.clone()).start();
@@ -215,6 +217,7 @@ impl Server {
         let mut node = Node::start(node, seams).await?;
         node.advance_also(config.advance_also);
         node.use_overdrafts(config.overdrafts);
+        node.ledger.do_send(UseSuspension(suspension.clone()));
         let facts = config.access.as_ref().map(Access::facts).cloned().unwrap_or_default();
         prepare_for_clients(&mut node, &facts, config.kept_names).await;
         node.ledger.do_send(ReportSettling(network.clone().recipient()));
@@ -222,7 +225,7 @@ impl Server {
         let following_limits = config.access.clone().map(|access| follow_site_limits(node.clone(), access));
         board.do_send(node.summary().clone());
         node.share_backlogs(&board, backlogs);
-        network.do_send(attachment(&node, genesis.clone(), peers_at, &board));
+        network.do_send(attachment(&node, genesis.clone(), peers_at, &board, suspension.clone()));
 
         let mut ports = node.client_ports(board.clone().recipient());
         if let Some(ports) = Arc::get_mut(&mut ports) {
@@ -230,6 +233,7 @@ impl Server {
             ports.network = Some(network.clone().recipient());
             ports.ordinary = facts;
             ports.own_client = config.own_client;
+            ports.suspension = suspension;
             ports.calls = Some(network.clone().recipient());
             ports.site_news = Some(board.clone().recipient());
             ports.settled_logs = Some(board.clone().recipient());
@@ -539,10 +543,19 @@ fn follow_site_limits(node: Node, mut access: Access) -> Task {
 }
 
 /// Returns the message that gives the network the links of a node.
-fn attachment(node: &Node, genesis: Arc<Genesis>, peers_at: String, board: &Addr<Board>) -> AttachTo {
-    let BankSummary { nodes, voters, addresses, has_joined, changed, dials, .. } = node.summary().clone();
+fn attachment(
+    node: &Node,
+    genesis: Arc<Genesis>,
+    peers_at: String,
+    board: &Addr<Board>,
+    suspension: Suspension,
+) -> AttachTo {
+    let BankSummary { nodes, voters, voteless, heirs, addresses, has_joined, changed, dials, .. } =
+        node.summary().clone();
+    let quorum = if voters.is_empty() { Voters::among(nodes.len(), voteless) } else { Voters::named(&voters) };
     let earlier = node.earlier.clone().unwrap_or_default();
-    let restore = AfterRestore { earlier, root: node.root.clone().recipient(), board: board.clone().recipient() };
+    let restore =
+        AfterRestore { earlier, root: node.root.clone().recipient(), board: board.clone().recipient(), suspension };
     let incarnation = node.incarnation();
     let root = node.acquainted();
     let site_events = board.clone().recipient();
@@ -550,7 +563,9 @@ fn attachment(node: &Node, genesis: Arc<Genesis>, peers_at: String, board: &Addr
     let bank = OwnBank {
         genesis,
         nodes,
+        left: heirs.into_keys().collect(),
         voters,
+        quorum,
         addresses,
         peers_at,
         has_joined,

@@ -377,7 +377,10 @@ impl Link {
             let is_late = !hello.votes && self.members.changed() > Height(0);
             let known = self.known.incarnation.or(is_late.then_some(ENDED_STORE));
             let other = known.filter(|known| *known != hello.incarnation && !is_behind);
-            other.map(|known| LinkRefusal::Incarnation { peer, found: hello.incarnation, known })
+            other.map(|known| match self.has_peer_left() {
+                true => LinkRefusal::Removed { peer },
+                false => LinkRefusal::Incarnation { peer, found: hello.incarnation, known },
+            })
         }
     }
 
@@ -395,6 +398,11 @@ impl Link {
         let is_from_older_process = self.greeted.is_some_and(|(epoch, _)| hello.epoch.number < epoch.number);
         if is_from_older_process {
             return Vec::new();
+        }
+
+        // No block can admit a new store of a removed node, and the peer sends it none from which it could learn that.
+        if hello.known.has_left && hello.knows_other_store(self.own.incarnation) {
+            return vec![Effect::Halt(HaltReason::Removed)];
         }
 
         // The record comes first, so that the reply confirms the peer's store only when it is durable here (R11).
@@ -508,7 +516,7 @@ impl Link {
             votes: self.votes,
             height: self.up_to_removal(self.height),
             client_address: self.own.client_address.clone(),
-            known: KnownOfYou { incarnation, ..self.known.clone() },
+            known: KnownOfYou { incarnation, has_left: self.has_peer_left(), ..self.known.clone() },
             members: self.members.changed(),
         }
     }

@@ -278,6 +278,16 @@ pub struct KnownOfYou {
     /// Accounts of the sender that need money from the receiver's part of the same account (S5).
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub lacks: Vec<Lack>,
+    /// True if the receiver was removed from the bank (R18).
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_left: bool,
+}
+
+impl Hello {
+    /// Returns true if the sender knows the receiver with a store other than `own`.
+    pub(crate) fn knows_other_store(&self, own: Incarnation) -> bool {
+        self.known.incarnation.is_some_and(|known| known != own)
+    }
 }
 
 /// HELLO: the first message on a connection in both directions. It is repeated regularly.

@@ -19,6 +19,7 @@ use crate::actors::message::{
 use crate::actors::network::{CallShop, ReadNewcomer, ReadSent};
 use crate::actors::shared::steady::SteadyClock;
 use crate::actors::shared::store_health::StoreHealth;
+use crate::actors::shared::suspension::Suspension;
 use crate::ledger::{Fork, Genesis};
 use crate::types::{Incarnation, NodeId};
 use crate::wire::access::BankFacts;
@@ -57,6 +58,7 @@ pub struct ClientPorts {
     pub(crate) cannot_write: Recipient<IsHindered>,
     pub(crate) turns_away: Recipient<TurnsAway>,
     pub(crate) store_health: StoreHealth,
+    pub(crate) suspension: Suspension,
     pub(crate) reach: Arc<ReachSignal>,
     pub collect: Recipient<Collect>,
     pub change: Recipient<ChangeBank>,

@@ -41,6 +41,9 @@ pub(crate) fn id_ahead_message(id: TransferId, is_first: bool) -> String {
 /// that refusal gives it as its reason (B8).
 pub(crate) const RESTORED: &str = "the bank was restored";
 
+/// The end of that refusal for a node that was removed before the restore, and so cannot return.
+pub(crate) const AND_REMOVED: &str = ", from which it was removed";
+
 /// Returns true if a peer's refusal, or the reason of a node that has stopped, begins with [`RESTORED`].
 pub(crate) fn is_about_restore(reason: &str) -> bool {
     reason.starts_with(RESTORED)

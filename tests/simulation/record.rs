@@ -436,7 +436,7 @@ impl Record {
         seen.halted = true;
         let result = properties::r13_a_process_halts_only_with_a_reason(node, &seen.excuses, reason);
         self.counts.add("stops for good, each as it must");
-        if matches!(reason, HaltReason::LostDisk { .. }) {
+        if matches!(reason, HaltReason::LostDisk { .. } | HaltReason::Removed) {
             self.exempt.destroyed.insert(node);
         }
         self.report(result);

@@ -3,7 +3,7 @@
 //! The *Board* is the actor that collects the events of a node. A node is a *baby* while its new store is not admitted,
 //! and a *zombie* until it has learned which blocks it missed. `voters` is empty if all nodes vote.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroU64;
 
 use actix::{Context, Handler, Message as ActixMessage, MessageResult};
@@ -12,6 +12,7 @@ use tokio::time::Instant;
 use super::{Board, ReadStatus};
 use crate::actors::index::IndexHealth;
 use crate::actors::shared::advice::join_reasons;
+use crate::actors::shared::suspension::SUSPENDED;
 use crate::ledger::{LEVEL_FIRST, LEVEL_NEWEST, Voters};
 use crate::paxos::message::level_read_by;
 use crate::types::shell::{option, paxbank};
@@ -66,6 +67,7 @@ impl Handler<ReadStatus> for Board {
             behind,
             reason: self.status_reason(),
             levels: Some(self.format_levels()),
+            homes: self.homes(),
             peers: self.peers(),
             access: self.access(),
             ..self.status.clone()
@@ -89,6 +91,16 @@ impl Board {
             Remark::Done => None,
         };
         join_reasons([troubles, remark])
+    }
+
+    /// Returns the client address of each node. The chain of a new store lacks the nodes that were added later, so a
+    /// node that waits to be admitted also lists those that have rejected it. Only they can admit it.
+    fn homes(&self) -> BTreeMap<NodeId, Option<String>> {
+        let mut homes = self.status.homes.clone();
+        if self.status.state == State::Stopped {
+            homes.extend(self.witnesses.iter().map(|(node, address)| (*node, Some(address.clone()))));
+        }
+        homes
     }
 
     /// Returns the format level that each node can read. `Levels` also carries the voters, the totals of money,
@@ -198,6 +210,7 @@ impl Board {
                 Some(format!("{rule}{}", self.missing("; missing: ", &self.confirmed_by)))
             }
 
+            State::Zombie | State::Ready if self.suspension.is_active() => Some(SUSPENDED.to_owned()),
             State::Zombie | State::Ready if !self.has_majority() => {
                 let rule = if *state == State::Zombie {
                     "no majority can be reached, so it cannot fetch the blocks that it missed, and approves nothing yet"

@@ -2,7 +2,8 @@
 //!
 //! Plain transfers come by the thousand, so they queue and are decided in *turns* of limited length (`turns.rs`).
 //! Single sales that wait in the mailbox together are decided in one step, which makes one record. Any other order is
-//! decided at once. If the store does not keep up, requests are rejected without a decision.
+//! decided at once. If the store does not keep up, or the node is suspended (B11), requests are rejected without a
+//! decision.
 
 use std::time::Duration;
 
@@ -13,6 +14,7 @@ use super::LedgerActor;
 use super::batches::UnansweredBatch;
 use super::turns::Undecided;
 use crate::actors::message::{StopWaiting, Submit, SubmitOrder};
+use crate::actors::shared::suspension::Suspension;
 use crate::actors::shared::task::{after_mailbox, next_turn};
 use crate::ledger::effect::Effect;
 use crate::ledger::{Answer, Answers, Deadline, HomeAction, Leg, Metadata, Order, Request, SearchStamp, Ticket};
@@ -76,7 +78,7 @@ impl LedgerActor {
     fn gather(&mut self, checked: SubmitChecked, ctx: &mut Context<Self>) {
         let is_single = matches!(&checked.submit.order, Order::Legs { legs, .. } if legs.len() == 1);
         let may_wait = !self.turns.has_undecided() && self.outbox.held().answers < HELD_MAX && !self.is_stalled();
-        if !is_single || !may_wait {
+        if !is_single || !may_wait || self.suspension.is_active() {
             return self.take_order(checked, ctx);
         }
 
@@ -171,11 +173,12 @@ impl LedgerActor {
             return;
         }
         let mut requests: Vec<_> = undecided.iter().flat_map(Undecided::requests).collect();
-        if self.is_stalled() {
-            let is_new_with_deadline = |(_, request, until): &mut (Ticket, &Request, Deadline)| {
-                *until != Deadline::NEVER && self.core.recall(request.id, request.from).is_none()
+        let is_suspended = self.suspension.is_active();
+        if is_suspended || self.is_stalled() {
+            let is_turned_away = |(_, request, until): &mut (Ticket, &Request, Deadline)| {
+                (is_suspended || *until != Deadline::NEVER) && self.core.recall(request.id, request.from).is_none()
             };
-            let rejected = requests.extract_if(.., is_new_with_deadline).map(|(ticket, ..)| ticket);
+            let rejected = requests.extract_if(.., is_turned_away).map(|(ticket, ..)| ticket);
             self.batches.reject(rejected, &Answer::NotReady);
         }
 
@@ -227,10 +230,13 @@ impl LedgerActor {
         self.enqueue(effects, ctx);
     }
 
-    /// Returns the answer to an order that must not be decided now, because the store does not keep up.
+    /// Returns the answer to an order that must not be decided now.
     fn rejection(&mut self, order: &Order) -> Option<Answer> {
         if self.outbox.held().answers >= HELD_MAX {
             return Some(Answer::Busy);
+        }
+        if self.suspension.is_active() {
+            return self.rejection_while_suspended(order);
         }
         if !self.is_stalled() {
             return None;
@@ -241,6 +247,22 @@ impl LedgerActor {
             return self.outbox.held().unwritten_for().is_none().then_some(Answer::NotReady);
         }
         if order.has_deadline() { self.core.reject_unless_known(order.legs()) } else { None }
+    }
+
+    /// Rejects any order that could approve something new. Retries get their results, and ids can be cancelled.
+    fn rejection_while_suspended(&mut self, order: &Order) -> Option<Answer> {
+        if matches!(order, Order::Cancel { .. }) {
+            return None;
+        }
+        if !order.legs().is_empty() {
+            return self.core.reject_unless_known(order.legs());
+        }
+
+        // `NotReady` would tell the client that none of the requests is paid.
+        match order.identities().filter(|(account, id)| self.core.recall(*id, *account).is_some()).count() {
+            0 => Some(Answer::NotReady),
+            known => (known < order.len()).then_some(Answer::Busy),
+        }
     }
 
     /// Returns true if the store is down or hangs. Then the node accepts no new request with a deadline, because its
@@ -295,7 +317,20 @@ impl Handler<Submit> for LedgerActor {
     }
 }
 
-/// Asks whether an order would get `NotReady` because the store is down. The order is not submitted.
+/// Gives the Ledger the state that says whether the node is suspended.
+#[derive(ActixMessage)]
+#[rtype(result = "()")]
+pub(crate) struct UseSuspension(pub(crate) Suspension);
+
+impl Handler<UseSuspension> for LedgerActor {
+    type Result = ();
+
+    fn handle(&mut self, UseSuspension(suspension): UseSuspension, _: &mut Context<Self>) {
+        self.suspension = suspension;
+    }
+}
+
+/// Asks whether an order would get `NotReady` without a decision. The order is not submitted.
 #[derive(actix::Message)]
 #[rtype(result = "bool")]
 pub(crate) struct TurnsAway(pub(crate) Order);
@@ -316,7 +351,10 @@ impl Handler<StopWaiting> for LedgerActor {
         let batches = self.batches.numbers_by_tags(&reply_to, &tags);
 
         // Requests that wait for their turn are decided first, because the client needs their outcome.
-        let undecided = self.turns.take_all_of(&reply_to, |batch| batches.contains(&batch));
+        let mut undecided = self.turns.take_all_of(&reply_to, |batch| batches.contains(&batch));
+        if self.suspension.is_active() {
+            self.decide_transfers(&Vec::from(std::mem::take(&mut undecided)), ctx);
+        }
         self.update_time();
         let requests = undecided.iter().flat_map(Undecided::requests);
         let mut effects = self.submit_transfers(requests, undecided.iter().map(|requests| requests.batch));

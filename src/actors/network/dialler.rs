@@ -44,8 +44,8 @@ pub(super) enum Turn {
     FirstUnlessLinked,
     /// The peer is a voter that should dial this shop, and may not reach it (D2).
     Second,
-    /// The peer should dial, and is dialled only while this node has no connection at all. It may not know this node's
-    /// address, or may dial a machine that has replaced this one.
+    /// The peer should dial, and is dialled only while this node has no connection at all, or needs the peer for a
+    /// majority. The peer may not know this node's address, or may belong to a restored bank.
     OnlyAlone,
 }
 
@@ -53,6 +53,11 @@ pub(super) enum Turn {
 #[derive(ActixMessage)]
 #[rtype(result = "Vec<String>")]
 pub(super) struct ReadAddresses(pub(super) NodeId, pub(super) Turn);
+
+/// The HELLO of a peer that this node has dialled, and that knows it with another store.
+#[derive(ActixMessage)]
+#[rtype(result = "()")]
+pub(super) struct MetWitness(pub(super) Box<Hello>);
 
 /// Dials a peer until the node stops.
 pub(super) struct Dialler {
@@ -170,6 +175,9 @@ impl Dialler {
     /// the reason for which the connection ended.
     async fn exchange_messages(&self, (mut connection, hello): Greeted) -> Ended {
         let Ok(introduced) = self.port.introduced.send(Introduced(hello.clone())).await else { return Ended::Stopping };
+        if hello.knows_other_store(introduced.hello.incarnation) && !connection.is_limited() {
+            self.network.do_send(MetWitness(hello.clone().into()));
+        }
         if let Some(refusal) = introduced.refusal {
             show_newcomer(&self.network, &refusal, &hello);
             return connection.refuse(link_refusal_text(&refusal)).await;

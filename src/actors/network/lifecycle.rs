@@ -62,6 +62,8 @@ impl Handler<Opened> for TcpNetwork {
             link_alive: watch::Sender::new(()),
         };
         let before = self.connections.insert(peer, connection);
+        self.restored_voters.remove(&peer);
+        self.update_suspension();
         self.publish_count();
         if before.is_some()
             && let Some(unsaid) = self.lines.admit()
@@ -93,6 +95,7 @@ impl Handler<Closed> for TcpNetwork {
     fn handle(&mut self, Closed { peer, port, number }: Closed, _: &mut Context<Self>) {
         if self.connections.get(&peer).is_some_and(|current| current.number == number) {
             self.connections.remove(&peer);
+            self.update_suspension();
             self.publish_count();
             port.connected.do_send(Connected(false));
         }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use actix::{AsyncContext as _, Context, Handler, Message as ActixMessage, MessageResult, Recipient};
 
 use super::answering::{FindLink, NoLink, serve};
-use super::dialler::{Dialler, ReadAddresses, Turn};
+use super::dialler::{Dialler, MetWitness, ReadAddresses, Turn};
 use super::settings::SETTINGS_INTERVAL;
 use super::{AfterRestore, Attach, TcpNetwork};
 use crate::actors::board::{Relayed, SiteEvent, StoreShown};
@@ -16,6 +16,7 @@ use crate::actors::shared::task::Task;
 use crate::ledger::{Genesis, Voters};
 use crate::paxos::Hello;
 use crate::paxos::message::PROTOCOL_VERSION;
+use crate::types::text::is_address;
 use crate::types::{Height, Incarnation, NodeId};
 use crate::wire::access::Access;
 use crate::wire::connect::{dial_out_address, is_dial_out};
@@ -35,8 +36,12 @@ pub(crate) struct AttachTo {
 pub(crate) struct OwnBank {
     pub(crate) genesis: Arc<Genesis>,
     pub(crate) nodes: BTreeSet<NodeId>,
+    /// The nodes that were removed.
+    pub(crate) left: BTreeSet<NodeId>,
     /// Empty unless a block has named the voters.
     pub(crate) voters: BTreeSet<NodeId>,
+    /// The nodes that count for a majority, whether or not a block has named them.
+    pub(crate) quorum: Voters,
     /// The addresses of peers that the chain has (V6).
     pub(crate) addresses: BTreeMap<NodeId, String>,
     /// The address at which this node accepts peers.
@@ -59,6 +64,14 @@ pub(crate) struct OwnBank {
 #[derive(Clone, Copy, Debug, ActixMessage)]
 #[rtype(result = "()")]
 pub(crate) struct Acquainted(pub(crate) NodeId);
+
+impl Handler<MetWitness> for TcpNetwork {
+    type Result = ();
+
+    fn handle(&mut self, MetWitness(hello): MetWitness, _: &mut Context<Self>) {
+        self.report_witness(&hello);
+    }
+}
 
 impl Handler<Attach> for TcpNetwork {
     type Result = ();
@@ -88,6 +101,29 @@ impl TcpNetwork {
     /// Returns true if a block has named this node as a voter.
     pub(super) fn is_voter(&self, node: NodeId) -> bool {
         self.bank.as_ref().is_some_and(|bank| bank.voters.contains(&node))
+    }
+
+    /// Returns true if a node belongs to the bank, and is no shop. Without named voters, that holds for all members.
+    pub(super) fn is_full_member(&self, node: NodeId) -> bool {
+        let Some(bank) = &self.bank else { return false };
+        bank.nodes.contains(&node) && !bank.left.contains(&node) && !bank.quorum.is_shop(node)
+    }
+
+    /// Returns true if this node and its connected peers are a majority.
+    pub(super) fn has_majority(&self) -> bool {
+        let present = self.connections.keys().chain([&self.me]).filter(|node| self.is_full_member(**node));
+        self.bank.as_ref().is_some_and(|bank| bank.quorum.are_enough(present))
+    }
+
+    /// Tells the Board where clients reach a node that knows this one with another store, and can admit the new one.
+    fn report_witness(&self, hello: &Hello) {
+        let Some(bank) = &self.bank else { return };
+        let Some(address) = hello.client_address.as_ref().filter(|at| is_address(at) && !is_dial_out(at)) else {
+            return;
+        };
+        if hello.cluster == bank.genesis.cluster() && hello.knows_other_store(bank.incarnation) {
+            self.tell_board(SiteEvent::KnowsOtherStore(hello.node, address.clone()));
+        }
     }
 
     /// Starts a task that dials each peer, and a task that accepts peers on each listener.
@@ -172,6 +208,9 @@ impl Handler<ReadAddresses> for TcpNetwork {
         let is_due = match turn {
             Turn::First => true,
             Turn::FirstUnlessLinked | Turn::Second => !self.connections.contains_key(&peer),
+            Turn::OnlyAlone if self.is_full_member(self.me) && self.is_full_member(peer) && !self.has_majority() => {
+                !self.connections.contains_key(&peer)
+            }
             Turn::OnlyAlone => self.connections.is_empty(),
         };
         MessageResult(if is_due { self.addresses_of(peer) } else { Vec::new() })
@@ -184,6 +223,9 @@ impl Handler<FindLink> for TcpNetwork {
     fn handle(&mut self, FindLink { hello, address, is_limited }: FindLink, _: &mut Context<Self>) -> Self::Result {
         let Hello { node: peer, incarnation, .. } = *hello;
         self.report_chain(&hello);
+        if !is_limited {
+            self.report_witness(&hello);
+        }
 
         // This comes first, so that such a node is neither offered for admission, nor told to give up its store.
         if hello.newest < PROTOCOL_VERSION {
@@ -210,7 +252,7 @@ impl Handler<FindLink> for TcpNetwork {
             self.bank.as_ref().filter(|bank| bank.genesis.cluster() == hello.cluster).ok_or(NoLink::OtherBank)?;
         // The peer may have been added before this node lost its store, or while this node was away. A node with a
         // majority gets that block anyway.
-        let knows_another = hello.known.incarnation.is_some_and(|known| known != bank.incarnation);
+        let knows_another = hello.knows_other_store(bank.incarnation);
         let has_majority = Voters::named(&bank.voters).are_enough(self.connections.keys().chain([&self.me]));
         if !is_limited && (knows_another || hello.members > bank.changed && !has_majority) {
             bank.root.do_send(Acquainted(peer));

@@ -2,6 +2,8 @@
 //!
 //! A voter of the restored bank refuses the shop's HELLO, and the shop stops. It then proposes a new store with RETURN,
 //! until an operator has let that in. The old store is untouched until then.
+//!
+//! A voter that gets the same refusal does not stop, but is suspended while it has no majority (B11).
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -12,22 +14,24 @@ use futures_util::future::select_all;
 use serde::{Deserialize, Serialize};
 use tokio::sync::oneshot;
 use tokio::time::sleep;
+use tracing::{info, warn};
 
 use super::connection::{Connection, Ended};
 use super::frames::{Errand, ReturnRequest};
 use super::{NetworkTiming, TcpNetwork};
 use crate::actors::board::{ChainClaim, ReturnShown, SiteEvent};
 use crate::actors::message::{Halt, Introduce};
+use crate::actors::shared::suspension::{SUSPENDED, Suspension};
 use crate::actors::shared::task::Task;
 use crate::ledger::effect::HaltReason;
-use crate::ledger::{Fork, Genesis, Voters};
+use crate::ledger::{Fork, Genesis};
 use crate::paxos::Hello;
 use crate::types::shell::paxbank;
 use crate::types::text::is_address;
 use crate::types::{Hash, Height, Incarnation, NodeId};
 use crate::wire::access::Access;
 use crate::wire::connect::dial_out_address;
-use crate::wire::remarks::RESTORED;
+use crate::wire::remarks::{AND_REMOVED, RESTORED};
 
 /// Pause between two RETURNs to one voter.
 const RETURN_INTERVAL: Duration = Duration::from_millis(500);
@@ -38,6 +42,7 @@ pub(crate) struct AfterRestore {
     pub(crate) earlier: Arc<[Fork]>,
     pub(crate) root: Recipient<Halt>,
     pub(crate) board: Recipient<ReturnShown>,
+    pub(crate) suspension: Suspension,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -87,7 +92,21 @@ impl TcpNetwork {
         let fork = bank.restore.earlier.iter().find(|fork| fork.cluster == cluster)?.height;
         let lost = cluster.short();
         let restored = bank.genesis.cluster();
-        Some(format!("{RESTORED} as {restored} after block {fork}, and {node} belongs to bank {lost}, the lost one"))
+        let removal = if bank.left.contains(&node) { AND_REMOVED } else { "" };
+        Some(format!(
+            "{RESTORED} as {restored} after block {fork}, and {node} belongs to bank {lost}, the lost one{removal}"
+        ))
+    }
+
+    /// Suspends or resumes this voter, after it has heard of a restore or its connections have changed.
+    pub(super) fn update_suspension(&self) {
+        let Some(bank) = &self.bank else { return };
+        let is_suspended = !self.restored_voters.is_empty() && !self.has_majority();
+        match (bank.restore.suspension.set(is_suspended), is_suspended) {
+            (true, true) => warn!("{SUSPENDED}"),
+            (true, false) => info!("this node takes orders again, because its voters have connected"),
+            (false, _) => {}
+        }
     }
 
     /// Tells the Board the height of a node that has connected, so that the status shows blocks that the bank lacks (B10).
@@ -97,7 +116,7 @@ impl TcpNetwork {
             return self.report_lost_chain(hello.node, hello.cluster, hello.height);
         }
 
-        let knows_another_store = hello.known.incarnation.is_some_and(|known| known != bank.incarnation);
+        let knows_another_store = hello.knows_other_store(bank.incarnation);
         let has_diverged = knows_another_store && hello.members > bank.changed;
         self.tell_board(SiteEvent::Claimed(hello.node, ChainClaim::Current { height: hello.height, has_diverged }));
     }
@@ -152,16 +171,24 @@ impl Handler<MetRestored> for TcpNetwork {
     type Result = ();
 
     fn handle(&mut self, MetRestored { peer, refusal, height }: MetRestored, _: &mut Context<Self>) {
+        // The chain of a shop with a new store names no voters yet, but only a shop keeps their settings.
+        if self.is_voter(self.me) || self.is_full_member(self.me) && self.keeper.is_none() {
+            if self.is_full_member(peer) && !self.connections.contains_key(&peer) {
+                self.restored_voters.insert(peer);
+            }
+            return self.update_suspension();
+        }
+
         // The restore may have named other voters. The settings of a shop that dials out name only voters.
         let is_voter = self.is_voter(peer) || self.keeper.is_some() && self.configured.contains_key(&peer);
         let Some(bank) = &self.bank else { return };
-        if !is_voter || self.is_voter(self.me) {
-            return;
-        }
 
         // If a majority of its voters is still connected, this bank is not lost: somebody is rehearsing a restore.
-        if Voters::named(&bank.voters).are_enough(self.connections.keys()) {
+        if !is_voter || self.has_majority() {
             return;
+        }
+        if refusal.ends_with(AND_REMOVED) {
+            return bank.restore.root.do_send(Halt(HaltReason::Removed));
         }
 
         let replace = paxbank("members replace").arg(self.me);

@@ -24,7 +24,7 @@ use crate::http::Watched;
 use crate::http::callers::clients::HttpCaller;
 use crate::http::requests::answer::{Problem, Problems};
 use crate::ledger::{DebtsPage, LimitUse, SiteAllowance};
-use crate::node::monitor::{Hindrance, Monitor, NO_INDEX};
+use crate::node::monitor::{Hindrance, Monitor, NO_INDEX, SUSPENDED_STATE};
 use crate::store::room::free_bytes;
 use crate::types::{ClientName, Height};
 use crate::wire::access::Access;
@@ -254,7 +254,7 @@ impl Numbers {
             _ => status.state.name(),
         };
         let names = [State::Baby, State::Zombie, State::Ready, State::Stopped].map(State::name);
-        for name in names.into_iter().chain(Hindrance::ALL.map(Hindrance::name)).chain([NO_INDEX]) {
+        for name in names.into_iter().chain(Hindrance::ALL.map(Hindrance::name)).chain([NO_INDEX, SUSPENDED_STATE]) {
             states.encode_family(&[("state", name)])?.encode_gauge(&i64::from(name == state))?;
         }
         if let Some(reason) = &status.reason {

@@ -35,7 +35,7 @@ pub(in crate::http) async fn get_livez(server_state: web::Data<ServerState>) -> 
     tag = "monitoring",
     responses(
         (status = 200, description = "The node is ready.", body = String),
-        (status = 503, description = "The node is not ready. The body is its state, `cannot_write`, `drained` or `no_index`.", body = String),
+        (status = 503, description = "The node is not ready. The body is its state, `cannot_write`, `drained`, `suspended` or `no_index`.", body = String),
     )
 )]
 #[get("/readyz")]

@@ -213,6 +213,8 @@ pub enum HaltReason {
         /// True if no block is settled yet. Then only approvals can be lost.
         nothing_settled: bool,
     },
+    /// The node was removed from the bank (R18), and this store cannot get the block that says so.
+    Removed,
     /// The store has failed permanently (R13), or a restore has ended it (B8).
     Store(String),
 }
@@ -274,6 +276,10 @@ impl fmt::Display for HaltReason {
                     )
                 }
             }
+            Self::Removed => f.write_str(
+                "this node was removed from the bank, and cannot rejoin under its name. Stop this node, or add its \
+                 server under another name",
+            ),
             Self::Store(error) => write!(f, "the store failed: {error}"),
         }
     }

@@ -81,6 +81,10 @@ impl Link {
         }
     }
 
+    pub(super) fn has_peer_left(&self) -> bool {
+        self.members.heirs().contains_key(&self.peer)
+    }
+
     /// Returns this height, or that of the block with which the peer has left.
     pub(super) fn up_to_removal(&self, height: Height) -> Height {
         self.members.last_block_for(self.peer).map_or(height, |last| last.min(height))

@@ -92,6 +92,12 @@ pub enum LinkRefusal {
         /// The known store.
         known: Incarnation,
     },
+    /// The peer was removed from the bank, and has come back with another store (R18).
+    #[error("{peer} was removed from the bank, and cannot rejoin under its name")]
+    Removed {
+        /// The peer.
+        peer: NodeId,
+    },
     /// This node has a new store, and waits until the other nodes admit it.
     #[error("{own} has a new store, and waits to be admitted")]
     Outside {

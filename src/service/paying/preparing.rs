@@ -38,7 +38,7 @@ pub(in crate::service) enum Prepared {
     AwaitsSettlement(Order, AwaitedSettlement),
     /// Only the chain has the payers of a hold that the order ends.
     AwaitsBlocks(Order),
-    /// The store is down, so each request of the order gets `NotReady`.
+    /// The store is down or the node is suspended, so each request of the order gets `NotReady`.
     TurnedAway {
         requests: usize,
     },
@@ -81,7 +81,8 @@ impl Service {
     pub(super) async fn prepare(&self, index: &Statements, mut order: Order) -> Result<Prepared, Failure> {
         order.check_times(wall_clock_ms()).map_err(|error| bad_call(error.to_string()))?;
         // The steps below may wait for blocks to be written.
-        if self.ports.store_health.is_down() && Box::pin(self.would_be_turned_away(index, &order)).await? {
+        let is_hindered = self.ports.store_health.is_down() || self.ports.suspension.is_active();
+        if is_hindered && Box::pin(self.would_be_turned_away(index, &order)).await? {
             return Ok(Prepared::TurnedAway { requests: order.len() });
         }
 

@@ -43,6 +43,7 @@ fn hello() -> Hello {
         accepted: Some((ballot(), Height(1))),
         clocks: [].into(),
         lacks: vec![funds_request()],
+        has_left: false,
     };
     Hello {
         version: HELLO_VERSION,

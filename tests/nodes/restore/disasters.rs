@@ -94,3 +94,46 @@ async fn a_node_with_wait_for_peers_serves_no_clients_while_it_is_alone() {
     bank.set_around("C", Way::Open);
     bank.ready("C").await;
 }
+
+/// The voters are not named, and C is the node that dials nobody while it has a majority.
+#[tokio::test]
+async fn b11_a_voter_that_has_heard_of_a_restore_takes_orders_only_while_it_has_a_majority() {
+    let mut bank = Bank::start(Stores::Redb, 100).await;
+    let [export, restored] =
+        ["chain.jsonl", "restored.jsonl"].map(|name| bank.store_directory(name).display().to_string());
+    assert_eq!(bank.json(&["export", &export]).await.0, 0);
+    assert_eq!(bank.json(&["restore", &export, "--continue", "--voters", "A", "--out", &restored]).await.0, 0);
+    bank.kill("A").await;
+    bank.kill("B").await;
+
+    let at_c = bank.client_address("C");
+    let order = async |bank: &Bank, line: &str| {
+        let words: Vec<_> = line.split(' ').chain(["--nodes", &at_c, "--deadline", "3s"]).collect();
+        let (status, reply) = bank.json(&words).await;
+        (status, reply.to_string())
+    };
+    let earlier = format!("transfer C A 5 --id {}", bank.client_of("C").new_id());
+    assert_eq!(order(&bank, &earlier).await.0, 0);
+
+    std::fs::remove_dir_all(bank.store_directory("A")).unwrap();
+    let arguments = [bank.arguments("A"), vec![format!("--restored={restored}")]].concat();
+    bank.run_with("A", &arguments).await;
+    bank.nodes["C"].logged("takes no new orders").await;
+    for line in ["transfer C A 1", "transfer C A 1 --reference R-1", "hold C A 1", "open card@C", "freeze C"] {
+        let (status, reply) = order(&bank, line).await;
+        assert!(status == 3 && reply.contains("not_ready") && reply.contains("members lost"), "{line}: {reply}");
+    }
+    assert_eq!(order(&bank, &earlier).await.0, 0, "a retry gets its result");
+
+    // The restore was only a rehearsal, because B still has its store.
+    bank.run("B").await;
+    bank.nodes["C"].logged("takes orders again").await;
+    let client = bank.client_of("C");
+    bank.approved(&client, "C", "A", 95, Wait::Settled).await;
+
+    bank.kill("B").await;
+    let began = Instant::now();
+    while !order(&bank, "transfer C A 1").await.1.contains("members lost") {
+        assert!(began.elapsed() < PATIENCE, "C is not suspended again");
+    }
+}

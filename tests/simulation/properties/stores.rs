@@ -128,7 +128,7 @@ pub fn r13_a_process_halts_only_with_a_reason(
         matches!(
             (excuse, reason),
             (Excuse::Replaced | Excuse::Damaged, HaltReason::Store(_))
-                | (Excuse::LostDisk, HaltReason::LostDisk { .. } | HaltReason::WentBack { .. })
+                | (Excuse::LostDisk, HaltReason::LostDisk { .. } | HaltReason::WentBack { .. } | HaltReason::Removed)
                 // For the older of two processes, the effects of the newer one look like those of an older copy of the
                 // store.
                 | (Excuse::WentBack | Excuse::Replaced, HaltReason::WentBack { .. } | HaltReason::ForeignOwnEntry(_))

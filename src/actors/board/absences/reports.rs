@@ -7,6 +7,7 @@ use tracing::warn;
 
 use super::{Absences, Board, Contact};
 use crate::actors::board::ChainClaim;
+use crate::ledger::voters::SITES_MAX;
 use crate::types::NodeId;
 use crate::wire::client::{SiteNews, SiteReport, State};
 use crate::wire::wall_clock_ms;
@@ -25,6 +26,8 @@ pub(crate) enum SiteEvent {
     Rejected(NodeId),
     /// A node has told the height of its chain when it connected.
     Claimed(NodeId, ChainClaim),
+    /// A node with this client address knows this node with another store.
+    KnowsOtherStore(NodeId, String),
     /// The voters have told this shop which shops have sales to replay.
     Replaying(BTreeSet<NodeId>),
 }
@@ -123,6 +126,9 @@ impl Handler<SiteEvent> for Board {
             SiteEvent::SecondServer(site) => self.record_news(site, |contact| contact.record_second_server(site)),
             SiteEvent::Rejected(site) => self.change_absences(|absences| absences.reopen(site)),
             SiteEvent::Claimed(site, claim) => self.claims.record(site, claim),
+            // The number is bounded, because without TLS anybody can connect under any name.
+            SiteEvent::KnowsOtherStore(..) if self.witnesses.len() >= SITES_MAX => {}
+            SiteEvent::KnowsOtherStore(node, address) => drop(self.witnesses.insert(node, address)),
             SiteEvent::Replaying(shops) => self.replays.relayed = shops,
         }
     }

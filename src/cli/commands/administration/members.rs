@@ -391,9 +391,9 @@ impl Replace {
         Consent::new(self.yes, output).confirm(&loss_warning(lost), "Is its old store permanently lost?")?;
         let FromNode { node, told } =
             match unless_interrupted(client.replace(lost, self.deadline.deadline), INTERRUPTED).await {
-                Err(failure) if failure.status == 3 && is_alone(&client, lost).await => {
-                    let advice = "No other voter has responded. If this node was the only one, use paxbank restore.";
-                    return Err(CommandFailure { message: followed_by(&failure.message, advice), ..failure });
+                Err(failure) if failure.status == 3 => {
+                    let Some(advice) = advice_if_alone(&client, lost).await else { return Err(failure) };
+                    return Err(CommandFailure { message: followed_by(&failure.message, &advice), ..failure });
                 }
                 replaced => replaced?,
             };
@@ -410,9 +410,21 @@ impl Replace {
     }
 }
 
-/// Returns true if `node` responds, and no other node that could admit it.
-async fn is_alone(client: &Client, node: NodeId) -> bool {
+/// Returns the advice for the case that `node` responds, and no other node that could admit it.
+async fn advice_if_alone(client: &Client, node: NodeId) -> Option<String> {
     let report = client.direct_status().await.unwrap_or_default();
     let responding = report.nodes.values().flatten().map(|status| status.node);
-    responding.filter(|other| *other == node || !report.is_shop(*other)).eq([node])
+    if !responding.filter(|other| *other == node || !report.is_shop(*other)).eq([node]) {
+        return None;
+    }
+
+    let silent: Vec<_> = report.failed.keys().map(String::as_str).collect();
+    let asked = match silent.is_empty() {
+        true => format!("{node} was the only voter that was asked, because no other has connected to it"),
+        false => format!("Only {node} has responded, and these addresses have not: {}", silent.join(", ")),
+    };
+    Some(format!(
+        "{asked}. If the bank has other voters, start them, and list their addresses in --nodes. Use paxbank restore \
+         only if {node} was the only voter, or if most voters have lost their stores."
+    ))
 }

@@ -97,6 +97,7 @@ fn hello() -> impl Strategy<Value = Hello> {
         accepted,
         clocks,
         lacks,
+        has_left: false,
     });
     let identity = (any::<u32>(), hash(), node(), node(), incarnation(), epoch());
     let state_of_node = (any::<bool>(), height(), option::of(".{0,30}"), known);
