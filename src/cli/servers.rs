@@ -3,11 +3,12 @@
 //! Servers listen for peers, and are meant to vote. Each reads its own copy of the access file. The folder has their
 //! settings, so a command can tell where that file must go without asking the cluster.
 
+use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv6Addr};
 use std::path::{Path, PathBuf};
 
 use rustls::pki_types::ServerName;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::certs::{ACCESS, INVITATION, bare_host, read_file, write_file};
 use super::config;
@@ -72,6 +73,26 @@ pub(super) fn first_node_file(folder: &Path) -> PathBuf {
     found.unwrap_or_else(|| folder.join(format!("{HEAD_OFFICE}.toml")))
 }
 
+/// Returns the path of the copy of a node's invitation. The file may be missing.
+pub(super) fn invitation_file(folder: &Path, node: NodeId) -> PathBuf {
+    folder.join(format!("{node}.{INVITATION}"))
+}
+
+/// Returns the checked text of a node's settings with these values, each of which has one line. Null removes a key.
+pub(super) fn with_settings(file: &Path, text: &str, settings: &[(&str, Value)]) -> Result<String, String> {
+    let is_replaced = |line: &str| {
+        let key = line.split('=').next().unwrap_or_default().trim().trim_matches(['"', '\'']);
+        settings.iter().any(|(replaced, _)| *replaced == key)
+    };
+    let kept = text.lines().filter(|line| !is_replaced(line)).map(|line| format!("{line}\n"));
+    // These values are the same in JSON and in TOML.
+    let added = settings.iter().filter(|(_, value)| !value.is_null()).map(|(key, value)| format!("{key} = {value}\n"));
+
+    let text: String = kept.chain(added).collect();
+    config::node_flags(file, &text)?;
+    Ok(text)
+}
+
 fn files_of_kind(folder: &Path, extension: &str) -> Vec<PathBuf> {
     let files = folder.read_dir().into_iter().flatten().flatten().map(|entry| entry.path());
     let mut files: Vec<_> = files.filter(|file| file.extension().is_some_and(|kind| kind == extension)).collect();
@@ -89,30 +110,39 @@ fn client_address(server: &NodeFlags) -> &str {
     server.client_advertise.as_deref().unwrap_or(&server.client_listen)
 }
 
-/// The servers of a folder, without those whose keys are revoked.
+/// The servers of a folder.
 pub(super) struct Servers<'a> {
     folder: &'a Path,
-    /// `None` in a folder from `paxbank certs new`.
+    /// `None` in a folder from `paxbank certs new`. These settings are the model for the others, even after the first
+    /// node is retired.
     first: Option<NodeFlags>,
     invited: Vec<NodeFlags>,
+    /// The servers whose keys are revoked.
+    revoked: BTreeSet<NodeId>,
 }
 
 impl<'a> Servers<'a> {
     pub(super) fn of(folder: &'a Path) -> Self {
-        let revoked = access_file::withdrawn(&folder.join(ACCESS));
-        let is_revoked = |server: &NodeFlags| {
+        let withdrawn = access_file::withdrawn(&folder.join(ACCESS));
+        let is_revoked = |server: &&NodeFlags| {
             let identity = Identity::read(&folder.join(format!("{}.pem", server.id)));
-            identity.ok().and_then(|identity| identity.fingerprint()).is_some_and(|own| revoked.contains(&own))
+            identity.ok().and_then(|identity| identity.fingerprint()).is_some_and(|own| withdrawn.contains(&own))
         };
 
-        let first = read_server(&first_node_file(folder)).filter(|server| !is_revoked(server));
-        let invitations = files_of_kind(folder, INVITATION);
-        let invited = invitations.iter().filter_map(|file| read_server(file)).filter(|server| !is_revoked(server));
-        Self { folder, first, invited: invited.collect() }
+        let first = read_server(&first_node_file(folder));
+        let invited: Vec<_> = files_of_kind(folder, INVITATION).iter().filter_map(|file| read_server(file)).collect();
+        let revoked = first.iter().chain(&invited).filter(is_revoked).map(|server| server.id).collect();
+        Self { folder, first, invited, revoked }
     }
 
+    /// Returns the servers whose keys are not revoked.
     fn all(&self) -> impl Iterator<Item = &NodeFlags> {
-        self.first.iter().chain(&self.invited)
+        self.first.iter().chain(&self.invited).filter(|server| !self.revoked.contains(&server.id))
+    }
+
+    /// Returns the host at which the folder expects a server.
+    pub(super) fn host_of(&self, node: NodeId) -> Option<&str> {
+        self.all().find(|server| server.id == node).map(|server| bare_host(client_address(server)))
     }
 
     /// Returns the settings of the first node.
@@ -121,11 +151,15 @@ impl<'a> Servers<'a> {
     }
 
     pub(super) fn is_first(&self, node: NodeId) -> bool {
-        self.first.as_ref().is_some_and(|first| first.id == node)
+        self.first.as_ref().is_some_and(|first| first.id == node) && !self.revoked.contains(&node)
     }
 
     pub(super) fn has_invited(&self, node: NodeId) -> bool {
-        self.invited.iter().any(|server| server.id == node)
+        self.invited.iter().any(|server| server.id == node) && !self.revoked.contains(&node)
+    }
+
+    pub(super) fn has_invitations(&self) -> bool {
+        !self.invited.is_empty()
     }
 
     /// Returns the path at which a new server reads its access file, which is the same as at the first node.
@@ -136,6 +170,12 @@ impl<'a> Servers<'a> {
 
     /// Returns true if `node` is the first node, and reads the access file in this very folder.
     pub(super) fn is_run_from_folder(&self, node: NodeId) -> bool {
+        // After a restore into an invited voter, the folder may be on that voter's server instead.
+        let first_store = self.first.as_ref().and_then(|first| first.store.as_ref());
+        if first_store.is_some() && self.invited.iter().any(|server| server.store.as_ref() == first_store) {
+            return false;
+        }
+
         let named = self.access_path();
         let own = self.folder.join(ACCESS).canonicalize().ok();
         self.is_first(node) && named.is_absolute() && named.canonicalize().is_ok_and(|named| own == Some(named))

@@ -326,10 +326,7 @@ impl Folder {
         for file in wanted {
             let identity = Identity::read(&file).map_err(|error| error.to_string())?;
             let party = identity.party().ok_or_else(|| format!("{} is not an identity file", file.display()))?;
-            let text = read(&file)?.unwrap_or_default();
-            let hosts = text.lines().find_map(|line| line.strip_prefix(HOSTS)).unwrap_or_default();
-            let hosts: Vec<_> = hosts.split(',').map(str::trim).filter(|host| !host.is_empty()).collect();
-            parties.insert(party, with_hosts(Vec::new(), &hosts));
+            parties.insert(party, hosts_in(&file)?);
         }
         Ok(parties)
     }
@@ -414,6 +411,14 @@ pub(in crate::cli) fn bare_host(address: &str) -> &str {
         (None, Some((host, port))) if !port.contains(':') => host,
         _ => address,
     }
+}
+
+/// Returns the hosts of the certificate in an identity file. A missing file has none.
+pub(in crate::cli) fn hosts_in(file: &Path) -> Result<Vec<String>, String> {
+    let text = read(file)?.unwrap_or_default();
+    let hosts = text.lines().find_map(|line| line.strip_prefix(HOSTS)).unwrap_or_default();
+    let hosts: Vec<_> = hosts.split(',').map(str::trim).filter(|host| !host.is_empty()).collect();
+    Ok(with_hosts(Vec::new(), &hosts))
 }
 
 /// Appends those further hosts to a list that it lacks. Drops their ports, and the final dots of names from a DNS zone,

@@ -16,7 +16,8 @@ use serde_json::json;
 
 pub(super) use self::authority::blocks as pem_blocks;
 pub(super) use self::folder::{
-    ACCESS, ACCESS_FILE_HEADER, AUTHORITY, INVITATION, WantedIdentity, bare_host, recover_identity, trace_of_authority,
+    ACCESS, ACCESS_FILE_HEADER, AUTHORITY, INVITATION, WantedIdentity, bare_host, hosts_in, recover_identity,
+    trace_of_authority,
 };
 use self::folder::{Folder, Made, with_hosts};
 use super::servers::Servers;

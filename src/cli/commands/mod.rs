@@ -224,7 +224,7 @@ impl BankCommand {
             Self::Unit(command) => Box::pin(command.run(output)),
             Self::Supply(command) => Box::pin(command.run()),
             Self::Members(command) => Box::pin(command.run(output)),
-            Self::Invite(command) => Box::pin(command.run()),
+            Self::Invite(command) => Box::pin(command.run(output)),
             Self::Status(command) => Box::pin(command.run()),
             Self::Run(command) => Box::pin(command.run(output)),
             Self::Verify(command) => Box::pin(command.run()),

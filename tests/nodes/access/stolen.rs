@@ -9,6 +9,7 @@ mod fire;
 mod head_office;
 mod imports;
 mod later;
+mod lost_voters;
 mod missing;
 mod remembered;
 mod restored;

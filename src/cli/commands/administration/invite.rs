@@ -3,6 +3,7 @@
 mod bank;
 mod carried;
 mod file;
+mod first_node;
 mod limits;
 mod listeners;
 mod plan;
@@ -20,9 +21,10 @@ use self::file::{Invitation, have_same_key, keep_earlier};
 use self::limits::LimitFlags;
 use self::plan::{NodePlan, Planner, TillToken};
 use crate::cli::commands::NodesArgs;
+use crate::cli::consent::Consent;
 use crate::cli::node::flags::{address, peer};
 use crate::cli::servers::{BACKUP_ADDRESSES, PROMETHEUS_TARGETS, Servers, first_node_file};
-use crate::cli::{CommandFailure, Finished, Report, certs, remark};
+use crate::cli::{CommandFailure, Finished, Output, Report, certs, remark};
 use crate::input::access_file;
 use crate::input::toml_edit::NewValue;
 use crate::input::toml_file::TomlText;
@@ -92,6 +94,9 @@ pub(in crate::cli) struct Invite {
     new_token: bool,
     #[command(flatten)]
     limits: LimitFlags,
+    /// Do not ask before giving a running voter another host.
+    #[arg(long)]
+    yes: bool,
     #[command(flatten)]
     nodes: NodesArgs,
 }
@@ -104,17 +109,37 @@ fn shop(text: &str) -> Result<(NodeId, Vec<String>), String> {
 }
 
 impl Invite {
-    pub(in crate::cli::commands) async fn run(self) -> Result<Finished, CommandFailure> {
+    pub(in crate::cli::commands) async fn run(self, output: Output) -> Result<Finished, CommandFailure> {
         let bank = InvitingBank::ask(&self.nodes.client()?).await?;
-        let report =
-            self.check_flags(&bank).and_then(|()| self.plans(&bank)).and_then(|plans| self.write(&bank, &plans));
-        Ok(report.map_err(CommandFailure::usage)?.into())
+        let plans = self.check_flags(&bank).and_then(|()| self.plans(&bank)).map_err(CommandFailure::usage)?;
+        if plans.iter().any(|plan| plan.is_voter) {
+            self.confirm_new_host(&bank, Consent::new(self.yes, output))?;
+        }
+        Ok(self.write(&bank, &plans).map_err(CommandFailure::usage)?.into())
+    }
+
+    /// Asks before the folder expects a running voter at another host, because the name may be a slip.
+    fn confirm_new_host(&self, bank: &InvitingBank, consent: Consent) -> Result<(), CommandFailure> {
+        let Some((name, hosts)) = &self.shop else { return Ok(()) };
+        let (Some(host), Some(address)) = (hosts.first(), bank.running.get(name)) else { return Ok(()) };
+        let present = certs::bare_host(address);
+        let is_host = |known: &str| known.eq_ignore_ascii_case(host.trim_end_matches('.'));
+        if is_host(present) || Servers::of(&self.folder).host_of(*name).is_some_and(is_host) {
+            return Ok(());
+        }
+
+        let cause = format!(
+            "{name} is running at {present}. This invitation has its key, and points {BACKUP_ADDRESSES} and the printed \
+             scp commands to {host} instead. A further voter needs a name of its own."
+        );
+        consent.confirm(&cause, &format!("Is {name} moving to {host}?"))
     }
 
     /// Rejects names that the bank cannot take, and hosts that no machine can have. The shop would fail only when it
     /// listens or dials.
     fn check_flags(&self, bank: &InvitingBank) -> Result<(), String> {
         match self.shop {
+            Some((name, _)) if bank.left.contains(&name) => return Err(name_is_used_up(name)),
             Some((name, _)) if Servers::of(&self.folder).is_first(name) => {
                 let file = first_node_file(&self.folder);
                 return Err(format!(
@@ -122,7 +147,6 @@ impl Invite {
                     file.display()
                 ));
             }
-            Some((name, _)) if bank.left.contains(&name) => return Err(name_is_used_up(name)),
             _ => {}
         }
         if let Some((other, _)) = self.peers.iter().find(|(peer, _)| !bank.voters.contains(peer)) {
@@ -188,6 +212,8 @@ impl Invite {
             certs::remind_of_safe_copy(&self.folder);
         }
 
+        // The addresses below depend on the first node's settings.
+        let update_of_first = first_node::follow_restore(&self.folder, bank)?;
         let servers = Servers::of(&self.folder);
         let is_member = |node: NodeId| !bank.left.contains(&node);
         servers.write_addresses(is_member)?;
@@ -205,7 +231,10 @@ impl Invite {
         }];
         lines.extend(copy_commands.iter().map(|command| format!("  {command}")));
         lines.extend(written.iter().map(|node| node.human.clone()).filter(|text| !text.is_empty()));
-        if let Some(edit) = self.carried.edit_for_first_node(&servers) {
+        lines.extend(update_of_first);
+        if servers.first().is_some_and(|first| is_member(first.id))
+            && let Some(edit) = self.carried.edit_for_first_node(&servers)
+        {
             let file = first_node_file(&self.folder);
             lines.push(format!(
                 "All nodes need the same overdrafts, but {} has others. {edit} there, and restart that node.",
@@ -257,12 +286,12 @@ impl Invite {
 
         let is_new = !self.all && !bank.members.contains(&name);
         // The voters cannot announce an address to a shop that has lost them.
-        let needs_addresses = bank.missing.contains(&name) && !self.peers.is_empty();
+        let needs_addresses = bank.missing.contains(&name) && !(self.peers.is_empty() && plan.moved.is_empty());
         let mut must_be_carried = is_new || needs_addresses || plan.needs_file;
 
         if let Some(identity) = identity {
             let has_new_key = !invitation.has_key_of(&identity);
-            if has_new_key && invitation.value("bank") != Some(&bank.cluster.to_string()) {
+            if has_new_key && !invitation.is_of(bank.cluster) {
                 keep_earlier(&invitation.path, "the key of a shop of another bank")?;
             }
             let needs_file = plan.needs_file || needs_addresses || has_new_key;
@@ -277,6 +306,10 @@ impl Invite {
         if self.new_token {
             lines.push(format!("If {name} is offline, it accepts the old token until it reconnects."));
         }
+        lines.extend(plan.moved.iter().filter_map(|voter| {
+            let address = plan.voters.get(voter)?;
+            Some(format!("{voter} was restored at {address}, which {name} now dials. For another address, add --peer."))
+        }));
         if plan.is_voter {
             lines.extend(self.next_step_of_voter(plan, is_new, must_be_carried));
         } else if is_new {

@@ -43,6 +43,7 @@ use crate::wire::wall_clock_ms;
 
 const EXAMPLES: &str = "Examples:
   paxbank restore bank.jsonl north.jsonl south.jsonl --into /etc/paxbank --user paxbank
+  paxbank restore bank.jsonl --into /etc/paxbank --user paxbank --voters hq2
   paxbank restore bank.jsonl redb:store-of-c --continue --voters A,B,C --out restored.jsonl
   paxbank node --restored restored.jsonl --id A ...             at each voter, with an empty store
   paxbank restore bank.jsonl --out genesis.toml                 only the balances, for a new bank
@@ -57,9 +58,10 @@ With --continue, the bank keeps its history: heights, ids, references, refunds, 
 and statements. It gets a new cluster id, so its nodes and those of the lost bank reject each other. No source is
 changed.
 
---into does the same for the node from paxbank init, which becomes the only voter until the others have rejoined. Stop
-the old voters, copy the folder back, and pass the backup together with exports from two shops. The command creates the
-store, updates the settings, and sets the owners and modes of the files. It is safe to repeat, and replaces an earlier
+--into does the same for one node, which becomes the only voter until the others have rejoined. That is the node from
+paxbank init or, if it was removed, the only voter. --voters chooses another, which needs an invitation in the folder.
+Stop the old voters, copy the folder back, and pass the backup together with exports from two shops. The command creates
+the store, writes the settings, and sets the owners and modes of the files. It is safe to repeat, and replaces an earlier
 restore only if that has admitted and paid nothing.
 
 Without either flag, the command keeps only the balances, so it asks first, and a script needs --yes. The new bank
@@ -87,7 +89,7 @@ pub(in crate::cli) struct Restore {
     #[arg(long, value_name = "FILE", required_unless_present = "into")]
     out: Option<PathBuf>,
     /// Restore the head office whose keys and settings paxbank init has written to this folder, with its history.
-    #[arg(long, value_name = "FOLDER", conflicts_with_all = ["out", "voters", "with"])]
+    #[arg(long, value_name = "FOLDER", conflicts_with_all = ["out", "with"])]
     into: Option<PathBuf>,
     /// With --into, the system user who will run the node, as in paxbank init.
     #[arg(long, value_name = "NAME", requires = "into", conflicts_with = "out")]
@@ -95,8 +97,8 @@ pub(in crate::cli) struct Restore {
     /// Keep the whole history of the bank, and not only its balances.
     #[arg(long = "continue", id = "continue", requires = "voters")]
     continues: bool,
-    /// The nodes that start first and vote, separated by commas: 1, 3, 5 or 7 nodes of the bank.
-    #[arg(long, value_name = "NODES", value_delimiter = ',', requires = "continue")]
+    /// The nodes that start first and vote, separated by commas: 1, 3, 5 or 7 nodes of the bank, or one with --into.
+    #[arg(long, value_name = "NODES", value_delimiter = ',', requires = "history")]
     voters: Vec<NodeId>,
     /// A directory with the archives of nodes whose blocks were moved out of a Redis. May be repeated.
     #[arg(long = "archive", value_name = "DIR", requires = "history")]

@@ -6,7 +6,7 @@ use crate::common::ports::free_address;
 
 impl Office {
     /// Runs `init` with free ports, and adds the invited voters B and C. All nodes read `keys/access.toml`.
-    async fn with_invited_voters() -> Self {
+    pub(super) async fn with_invited_voters() -> Self {
         let mut office = empty_office();
         let [peers, clients] = [(); 2].map(|()| free_address());
         let edits = format!("/^http-listen/d; s/0.0.0.0:7001/{peers}/; s/[0-9.]*:8001/{clients}/");
@@ -25,7 +25,7 @@ impl Office {
         office
     }
 
-    async fn kill_all(&mut self) {
+    pub(super) async fn kill_all(&mut self) {
         for node in std::mem::take(&mut self.nodes).into_values() {
             node.kill().await;
         }
@@ -61,6 +61,14 @@ async fn a_voter_stays_a_voter_and_each_change_of_the_access_file_names_it() {
     ] {
         office.fails(&as_admin(&format!("paxbank invite keys {flags}")), why).await;
     }
+
+    // Another host under the name of a running voter would get the backup's connections and the access file.
+    let addresses = office.text("keys/backup.env");
+    office.fails(&as_admin("paxbank invite keys B=127.0.0.7 --voter"), "Is B moving to 127.0.0.7?").await;
+    assert_eq!(office.text("keys/backup.env"), addresses);
+    office.ok(&as_admin("paxbank invite keys B=127.0.0.7 --yes; paxbank invite keys B=127.0.0.7")).await;
+    assert!(office.text("keys/backup.env").contains("127.0.0.7:"));
+    office.ok(&as_admin("paxbank invite keys B=127.0.0.1")).await;
 
     // A reads the file in the folder, and the revoked C gets no more copies.
     for (command, copies) in [

@@ -10,11 +10,15 @@ use crate::wire::connect::is_dial_out;
 
 pub(super) struct InvitingBank {
     pub(super) cluster: Hash,
+    /// The ids that the bank had before its restores.
+    pub(super) earlier: BTreeSet<Hash>,
     pub(super) units: UnitTable,
     pub(super) voters: BTreeSet<NodeId>,
     /// The addresses for peers that the voters report.
     pub(super) addresses: BTreeMap<NodeId, String>,
     pub(super) members: BTreeSet<NodeId>,
+    /// The client addresses of the members that respond, or are connected to one that does.
+    pub(super) running: BTreeMap<NodeId, String>,
     /// The members that are known to only dial out.
     pub(super) dialling_out: BTreeSet<NodeId>,
     pub(super) left: BTreeSet<NodeId>,
@@ -47,13 +51,21 @@ impl InvitingBank {
         let dialling_out = homes().filter(|(_, at)| at.as_deref().is_some_and(is_dial_out)).map(|(node, _)| *node);
         let dialling_out = dialling_out.collect();
 
+        let is_linked = |node: &NodeId| report.believed().any(|status| status.peers_up.contains(node));
+        let running = homes().filter(|(node, _)| report.is_running(**node) || is_linked(node));
+        let running = running.filter_map(|(node, at)| Some((*node, at.clone()?))).collect();
+        let earlier =
+            client.lineage().map_or_default(|lineage| lineage.earlier().iter().map(|fork| fork.cluster).collect());
+
         Ok(Self {
             missing: missing_since_restore(client).await?,
             cluster,
+            earlier,
             units,
             addresses: addresses.collect(),
             voters,
             members,
+            running,
             dialling_out,
             left,
         })

@@ -7,13 +7,14 @@ use std::path::{Path, PathBuf};
 
 use serde_json::Value;
 
-use crate::cli::certs::{INVITATION, pem_blocks, read_file, rewrite_file, write_file};
+use crate::cli::certs::{pem_blocks, read_file, rewrite_file, write_file};
 use crate::cli::config;
 use crate::cli::remark;
+use crate::cli::servers::invitation_file;
 use crate::input::toml_edit::text_in;
 use crate::input::toml_file::TomlText;
 use crate::store::durable::move_aside;
-use crate::types::NodeId;
+use crate::types::{Hash, NodeId};
 
 /// The first line of the file. A file without it is not overwritten.
 const HEADER: &str = "# Written by paxbank invite. This file has the key of a node: only its user may read it.";
@@ -30,8 +31,21 @@ impl Invitation {
     /// Reads the invitation in the working directory, or else its copy.
     pub(super) fn read(folder: &Path, shop: NodeId) -> Result<Self, String> {
         let path = PathBuf::from(format!("{shop}.toml"));
-        let copy = folder.join(format!("{shop}.{INVITATION}"));
-        let source = if path.exists() { &path } else { &copy };
+        let copy = invitation_file(folder, shop);
+        let source = if path.exists() { path.clone() } else { copy.clone() };
+        Self::read_from(&source, path, copy)
+    }
+
+    /// Returns the copy instead, if a restore into this voter has updated only that. The copy then has the voter's store.
+    pub(super) fn or_restored_copy(self, cluster: Hash) -> Result<Self, String> {
+        if !self.listens_for_peers() || self.is_of(cluster) {
+            return Ok(self);
+        }
+        let copy = Self::read_from(&self.copy, self.path.clone(), self.copy.clone())?;
+        Ok(if copy.is_of(cluster) && copy.has_key_of(&self.earlier) { copy } else { self })
+    }
+
+    fn read_from(source: &Path, path: PathBuf, copy: PathBuf) -> Result<Self, String> {
         let earlier = read_file(source)?;
         if earlier.as_ref().is_some_and(|earlier| !earlier.starts_with(HEADER)) {
             return Err(format!("{} exists, but is not an invitation. Move it away", source.display()));
@@ -43,6 +57,11 @@ impl Invitation {
 
     pub(super) fn exists(&self) -> bool {
         !self.earlier.is_empty()
+    }
+
+    /// Returns true if the invitation has this cluster id.
+    pub(super) fn is_of(&self, cluster: Hash) -> bool {
+        self.value("bank") == Some(&cluster.to_string())
     }
 
     /// Returns the value of a key that has a single one.

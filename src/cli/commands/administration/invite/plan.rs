@@ -3,7 +3,7 @@
 //! A plan covers the node's *identity* (its key and certificate), its *invitation* (the file with which its node
 //! starts), and the *access file* (the limits, rights and settings that it gets from the voters).
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
 use serde_json::json;
@@ -15,7 +15,7 @@ use super::file::Invitation;
 use super::limits::{Till, with_all};
 use super::listeners::Listeners;
 use crate::cli::certs::token::new_token;
-use crate::cli::certs::{WantedIdentity, read_file};
+use crate::cli::certs::{WantedIdentity, bare_host, hosts_in, read_file};
 use crate::cli::node::flags::{float, peer};
 use crate::cli::node::kept::FROM_VOTERS;
 use crate::cli::servers::Servers;
@@ -38,6 +38,8 @@ pub(super) struct NodePlan {
     /// The new text of the invitation, without the identity.
     pub(super) text: String,
     pub(super) voters: BTreeMap<NodeId, String>,
+    /// The voters that a restore has taken away from the addresses in the earlier invitation.
+    pub(super) moved: BTreeSet<NodeId>,
     /// True if a setting changes that only the node's own file can tell it, such as an address at which it listens.
     pub(super) needs_file: bool,
     /// The changes of the access file.
@@ -90,7 +92,7 @@ impl Planner<'_> {
     /// Returns the changes for a node. Flags override its earlier invitation, which overrides the defaults.
     pub(super) fn plan(&self, node: NodeId, hosts: &[String]) -> Result<NodePlan, String> {
         let Self { flags, bank, .. } = self;
-        let invitation = Invitation::read(&flags.folder, node)?;
+        let invitation = Invitation::read(&flags.folder, node)?.or_restored_copy(bank.cluster)?;
         let settings = self.access.rights.settings.get(&node).cloned().unwrap_or_default();
         let is_voter = self.is_voter(node, &invitation)?;
         let listeners = match is_voter {
@@ -113,14 +115,14 @@ impl Planner<'_> {
         let floats = float_texts(&current_floats, &named_floats);
 
         // A shop follows its bank through a restore, but a voter must be told the new id (B8).
-        let cluster = ("bank", json!(bank.cluster.to_string()));
-        let is_of_lost_bank = is_voter && invitation.differs_from(std::slice::from_ref(&cluster));
+        let is_of_lost_bank = is_voter && !invitation.is_of(bank.cluster);
         let needs_file = listens_elsewhere || is_of_lost_bank || invitation.differs_from(&carried);
 
-        let voters = self.voter_addresses(node, &invitation)?;
+        let moved = self.moved_voters(node, &invitation)?;
+        let voters = self.voter_addresses(node, &invitation, &moved)?;
         let mut lines = vec![
             ("id", json!(node)),
-            cluster,
+            ("bank", json!(bank.cluster.to_string())),
             ("dial-out", json!((!is_voter).then_some(true))),
             ("peer", json!(voters.iter().map(|(voter, at)| format!("{voter}={at}")).collect::<Vec<_>>())),
         ];
@@ -146,6 +148,7 @@ impl Planner<'_> {
             invitation,
             text,
             voters,
+            moved,
             needs_file,
             values: self.settings_values(node, exists, &settings, &named_floats),
             token: None,
@@ -212,11 +215,39 @@ impl Planner<'_> {
         !limits.unlimited && !keeps_full_key
     }
 
+    /// Returns the voters that were restored at another address than the one in the invitation of a missing node.
+    fn moved_voters(&self, node: NodeId, invitation: &Invitation) -> Result<BTreeSet<NodeId>, String> {
+        let Self { flags, bank, .. } = self;
+        let mut moved = BTreeSet::new();
+        if !bank.missing.contains(&node) || invitation.is_of(bank.cluster) {
+            return Ok(moved);
+        }
+
+        for (voter, address) in invitation.list("peer", peer)? {
+            let is_given = flags.peers.iter().any(|(named, _)| *named == voter);
+            let has_other = bank.addresses.get(&voter).is_some_and(|reported| *reported != address);
+            // A host that the voter never had is one from `--peer`, such as that of its router, and may still lead to it.
+            let hosts = hosts_in(&flags.folder.join(format!("{voter}.pem")))?;
+            if !is_given && has_other && hosts.iter().any(|host| host == bare_host(&address)) {
+                moved.insert(voter);
+            }
+        }
+        Ok(moved)
+    }
+
     /// Returns the addresses for the invitation: those of the flags, else its own, else those that the voters report.
-    fn voter_addresses(&self, node: NodeId, invitation: &Invitation) -> Result<BTreeMap<NodeId, String>, String> {
+    fn voter_addresses(
+        &self,
+        node: NodeId,
+        invitation: &Invitation,
+        moved: &BTreeSet<NodeId>,
+    ) -> Result<BTreeMap<NodeId, String>, String> {
         let mut addresses = self.bank.addresses.clone();
-        let invited = invitation.list("peer", peer)?.into_iter();
-        addresses.extend(invited.filter(|(voter, _)| self.bank.voters.contains(voter)));
+        let invited = invitation.list("peer", peer)?;
+        // The only voter keeps its earlier peers, because an invited node does not start without any.
+        let is_only_voter = self.bank.voters.iter().eq([&node]);
+        let is_current = |voter: &NodeId| is_only_voter || self.bank.voters.contains(voter) && !moved.contains(voter);
+        addresses.extend(invited.into_iter().filter(|(voter, _)| is_current(voter)));
         addresses.extend(self.flags.peers.iter().cloned());
         addresses.remove(&node);
         match addresses.is_empty() {

@@ -41,16 +41,15 @@ impl Restore {
             return Err(CommandFailure::usage(format!("{} already exists. Use another name", out.display())));
         }
 
-        let chain = self.write_chain(out, voters, |_, _| Ok(())).await?;
+        let chain = self.write_chain(out, |_, bank| check_voters(&voters, bank).map(|()| voters)).await?;
         Ok(report(out, &chain, next_steps(out, &chain.ending, &chain.voters)))
     }
 
-    /// Writes the chain and its restore block to `out`, unless `check_lost_bank` rejects the bank at the fork.
+    /// Writes the chain and its restore block to `out`. `choose_voters` gets the bank at the fork, and may reject it.
     pub(super) async fn write_chain(
         &self,
         out: &Path,
-        voters: BTreeSet<NodeId>,
-        check_lost_bank: impl FnOnce(&Genesis, &Bank) -> Result<(), CommandFailure>,
+        choose_voters: impl FnOnce(&Genesis, &Bank) -> Result<BTreeSet<NodeId>, CommandFailure>,
     ) -> Result<ContinuedChain, CommandFailure> {
         let may_overwrite = false;
         let mut file = PartialFile::new(out, may_overwrite)?;
@@ -68,8 +67,7 @@ impl Restore {
                 remark(format_args!("verifying {progress}"));
             }
         }
-        check_lost_bank(&genesis, chain.bank())?;
-        check_voters(&voters, chain.bank())?;
+        let voters = choose_voters(&genesis, chain.bank())?;
         // A thief may have written the log of a shop that dials out, so `--trust` has to name it (T1).
         self.check_trust(sources.stores().map(|store| &store.log), chain.bank())?;
 
@@ -122,7 +120,7 @@ fn with_advice(failure: CommandFailure) -> CommandFailure {
     CommandFailure { message: format!("{}{advice}", failure.message), ..failure }
 }
 
-fn check_voters(voters: &BTreeSet<NodeId>, bank: &Bank) -> Result<(), CommandFailure> {
+pub(super) fn check_voters(voters: &BTreeSet<NodeId>, bank: &Bank) -> Result<(), CommandFailure> {
     let nodes: BTreeSet<_> = bank.nodes().collect();
     let Some(stranger) = voters.difference(&nodes).next() else { return Ok(()) };
     Err(CommandFailure::usage(format!(

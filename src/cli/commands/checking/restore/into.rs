@@ -1,6 +1,6 @@
-//! `paxbank restore --into`: brings back the head office that `paxbank init` has set up (B9).
+//! `paxbank restore --into`: brings back the head office that `paxbank init` has set up, or an invited voter (B9).
 //!
-//! Head office becomes the only voter. Other voters rejoin with empty stores, and get their votes back afterwards.
+//! That node becomes the only voter. Other voters rejoin with empty stores, and get their votes back afterwards.
 //!
 //! The new store is built in a *staging* directory inside the store's directory, and its files get their final names
 //! last. An interrupted run therefore leaves nothing that a node would serve, and the next run starts over.
@@ -17,7 +17,7 @@ use serde_json::json;
 use self::missing_shops::MissingShops;
 use self::settings::OfficeSettings;
 use self::store::{StoreContent, StoreDirectory};
-use super::continuing::ContinuedChain;
+use super::continuing::{ContinuedChain, check_voters};
 use super::report::report;
 use super::{Restore, RestoredFile};
 use crate::cli::consent::Consent;
@@ -26,7 +26,7 @@ use crate::cli::init::service::Service;
 use crate::cli::node::create_restored_store;
 use crate::cli::servers::Servers;
 use crate::cli::{CommandFailure, Report};
-use crate::ledger::{Bank, Genesis};
+use crate::ledger::{Bank, Election, Genesis};
 use crate::platform::users::SystemUser;
 use crate::types::shell::{ShellCommand, paxbank};
 use crate::types::{Hash, Height, NodeId, nodes_text};
@@ -34,23 +34,31 @@ use crate::types::{Hash, Height, NodeId, nodes_text};
 impl Restore {
     pub(super) async fn restore_into(&self, folder: &Path, consent: Consent) -> Result<Report, CommandFailure> {
         let user = self.user.as_deref().map(SystemUser::named).transpose().map_err(CommandFailure::usage)?;
-        let settings = OfficeSettings::read(folder)?;
+        let first = OfficeSettings::of_first_node(folder)?;
         let _lock = lock_folder(folder)?;
 
-        // A used store is refused before the sources are read, which can take long.
-        let store = StoreDirectory::new(&settings.store, settings.flags.id);
-        store.content()?;
-        let staging = store.stage(user)?;
+        // If the node is known already, a used store is refused before the sources are read, which can take long.
+        let named = self.named_voter()?;
+        if let Some(node) = named.or((!Servers::of(folder).has_invitations()).then_some(first.flags.id)) {
+            first.for_node(node)?;
+        }
+
+        let staging = StoreDirectory::new(&first.store, first.flags.id).stage(user)?;
         let file = staging.path().join("restored.jsonl");
-        let voters = [settings.flags.id].into();
+        let mut settings = first.clone();
         let mut lost_voters = BTreeSet::new();
-        let check = |genesis: &Genesis, bank: &Bank| {
+        let choose = |genesis: &Genesis, bank: &Bank| {
+            check_same_ledger(&first, genesis)?;
             lost_voters = bank.members().voters().cloned().unwrap_or_else(|| bank.nodes().collect());
-            check_lost_bank(&settings, genesis, &lost_voters, consent)
+            let node = choose_voter(named, first.flags.id, bank, &lost_voters)?;
+            settings = first.for_node(node)?;
+            confirm_loss(node, &lost_voters, consent)?;
+            Ok([node].into())
         };
-        let chain = self.write_chain(&file, voters, check).await?;
+        let chain = self.write_chain(&file, choose).await?;
 
         // The node may have been started meanwhile.
+        let store = StoreDirectory::new(&settings.store, settings.flags.id);
         let content = store.content()?;
         // Other sources can give a chain of the same length, whose last blocks have other entries.
         let new_parent = chain.ending.blocks.last().map(|block| block.parent());
@@ -70,7 +78,10 @@ impl Restore {
         let content = store.content()?;
 
         // The settings come first, so that a store in its final place always has settings that start it.
-        settings.set_bank(chain.ending.bank.tip())?;
+        if settings.flags.id != first.flags.id {
+            first.write(chain.ending.bank.tip())?;
+        }
+        settings.write(chain.ending.bank.tip())?;
         let aside = store.install(staging, content, chain.ending.bank.tip())?;
         settings.set_owners(user)?;
 
@@ -86,6 +97,14 @@ impl Restore {
             fields.remove("file");
         }
         Ok(MissingShops::find(&settings, &chain.ending).add_to(with_places(report, &settings)))
+    }
+
+    fn named_voter(&self) -> Result<Option<NodeId>, CommandFailure> {
+        match self.voters[..] {
+            [] => Ok(None),
+            [node] => Ok(Some(node)),
+            _ => Err(CommandFailure::usage("--into restores one voter, and the others rejoin. Name one in --voters.")),
+        }
     }
 
     fn next_steps(
@@ -125,17 +144,22 @@ fn return_of_voters(settings: &OfficeSettings, lost_voters: &BTreeSet<NodeId>) -
     let servers = Servers::of(&settings.folder);
     let invite = |voter: &NodeId| {
         let invite = paxbank("invite").arg(settings.folder.display());
-        match servers.has_invited(*voter) {
-            true => invite.arg(voter).to_string(),
-            false => format!("{} --voter", invite.arg(format!("{voter}=HOST"))),
+        if servers.is_first(*voter) {
+            format!("# {voter} has no invitation. Its files are {voter}.toml and {voter}.pem in the folder.")
+        } else if servers.has_invited(*voter) {
+            invite.arg(voter).to_string()
+        } else {
+            format!("{} --voter", invite.arg(format!("{voter}=HOST")))
         }
     };
     let invitations: Vec<_> = others().map(invite).collect();
     let mut admissions: Vec<_> = others().map(|voter| paxbank("members replace").arg(voter).to_string()).collect();
-    admissions.push(lost_voters.iter().fold(paxbank("members voters"), ShellCommand::arg).to_string());
+    let election = lost_voters.iter().fold(paxbank("members voters"), ShellCommand::arg);
+    let missing = if Election::is_valid_count(lost_voters.len()) { "" } else { "     # with one node more or less" };
+    admissions.push(format!("{election}{missing}"));
 
     format!(
-        "   doctor also lists the other voters. Write their invitations again, because the bank has a new id:
+        "   doctor also lists the other voters. Where you keep the keys, write their invitations again, for the new id:
      {}
    Start each of them with its new file, the access file and an empty store, and give them their votes back:
      {}
@@ -157,22 +181,37 @@ fn with_places(mut report: Report, settings: &OfficeSettings) -> Report {
     report
 }
 
-/// Fails unless the sources are from the ledger of these settings. Asks if that ledger had other voters, because they may
-/// still be settling, and a restore would then split the history.
-fn check_lost_bank(
-    settings: &OfficeSettings,
-    genesis: &Genesis,
-    voters: &BTreeSet<NodeId>,
-    consent: Consent,
-) -> Result<(), CommandFailure> {
-    let node = settings.flags.id;
-    if settings.genesis_id().is_some_and(|id| id != genesis.id()) {
-        return Err(CommandFailure::usage(format!(
-            "The sources are from another ledger than {}. Use the folder and the backup of the same head office.",
-            settings.file.display()
-        )));
+fn check_same_ledger(first: &OfficeSettings, genesis: &Genesis) -> Result<(), CommandFailure> {
+    if first.genesis_id().is_none_or(|id| id == genesis.id()) {
+        return Ok(());
     }
+    Err(CommandFailure::usage(format!(
+        "The sources are from another ledger than {}. Use the folder and the backup of the same head office.",
+        first.file.display()
+    )))
+}
 
+/// Returns the node to restore: the named one, else the first node while it is a member, else the only voter.
+fn choose_voter(
+    named: Option<NodeId>,
+    first: NodeId,
+    bank: &Bank,
+    voters: &BTreeSet<NodeId>,
+) -> Result<NodeId, CommandFailure> {
+    match (named, voters.first()) {
+        (Some(node), _) => check_voters(&[node].into(), bank).map(|()| node),
+        _ if bank.has_node(first) => Ok(first),
+        (None, Some(only)) if voters.len() == 1 => Ok(*only),
+        _ => Err(CommandFailure::usage(format!(
+            "{first} was removed from the bank, whose voters are {}. Add --voters with the one that this server \
+             replaces.",
+            nodes_text(voters)
+        ))),
+    }
+}
+
+/// Asks if the ledger had other voters, because they may still be settling, and a restore would then split the history.
+fn confirm_loss(node: NodeId, voters: &BTreeSet<NodeId>, consent: Consent) -> Result<(), CommandFailure> {
     if *voters == BTreeSet::from([node]) {
         return Ok(());
     }
