@@ -15,12 +15,13 @@ use crate::manual::recipes::shell;
 use crate::manual::terminal::Terminal;
 
 /// The pages whose `console` blocks need no demo, because another test runs them.
-const WITH_OWN_TEST: [&str; 7] = [
+const WITH_OWN_TEST: [&str; 8] = [
     "docs/operations/redis.md",       // manual/processes.rs
     "docs/operations/backup.md",      // manual/trial.rs
     "docs/operations/chain.md",       // shops/nat/guide.rs
     "docs/operations/deployment.md",  // shops/nat/deployment.rs
     "docs/operations/head-office.md", // access/stolen/later.rs
+    "docs/operations/members.md",     // shops/nat/second_year/voters.rs
     "docs/reference/http.md",         // manual/responses.py
     "docs/start/tutorial.md",         // manual/processes.rs
 ];

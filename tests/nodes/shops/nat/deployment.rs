@@ -1,6 +1,5 @@
-//! Follows `docs/operations/deployment.md` as it stands, and then restores its three voters from the backup.
+//! Follows `docs/operations/deployment.md` as it stands, including the restore of its three voters.
 
-use super::guide::RESTORE;
 use super::machines::{Machines, steps};
 use crate::manual::markdown::page;
 
@@ -11,17 +10,6 @@ fn on_machines(block: &str) -> String {
     let prompts = [("you$ ", "you# "), ("A# ", "hq# "), ("B# ", "hq2# "), ("C# ", "hq3# ")];
     let hosts = [("10.0.0.2", "hq2.example"), ("10.0.0.3", "hq3.example"), ("10.0.0.4", "backup.example")];
     prompts.iter().chain(&hosts).fold(block.to_owned(), |block, (old, new)| block.replace(old, new))
-}
-
-/// Returns a block of the restore with the node names of this guide. Prompts and hosts stay as they are.
-fn with_node_names(block: &str) -> String {
-    let names = [("hq2", "B"), ("hq3", "C"), ("hq", "A")];
-    let renamed = names.iter().fold(block.to_owned(), |block, (old, new)| block.replace(old, new));
-    names.iter().fold(renamed, |block, (old, new)| {
-        block
-            .replace(&format!("{new}#"), &format!("{old}#"))
-            .replace(&format!("{new}.example"), &format!("{old}.example"))
-    })
 }
 
 #[tokio::test]
@@ -49,8 +37,10 @@ async fn the_guide_deploys_three_voters_that_outlive_the_first_and_are_restored(
     machines.until("backup", "cat log; grep -q order-2 /var/lib/paxbank/bank.jsonl").await;
 
     restore(&mut machines).await;
+    replace_first_node(&mut machines).await;
     machines.until("you", "paxbank doctor | tee findings; grep -q 'problems: 0' findings").await;
     machines.kill("hq").await;
+    machines.follow("you# export PAXBANK_NODES=hq2.example:8001 PAXBANK_IDENTITY=keys/admin.pem").await;
     machines.until("you", "paxbank transfer card-1001@B A 5.00 --reference order-3 --wait settled").await;
     machines.until("you", "paxbank balance card-1001@B | grep 'can spend 20.00 EUR'").await;
 }
@@ -82,16 +72,31 @@ async fn monitor(machines: &mut Machines) {
     assert_eq!(metrics.matches("\npaxbank_state{state=\"ready\"} 1").count(), 3, "{metrics}");
 }
 
+/// Loses the other two voters, and restores A at a new address.
 async fn restore(machines: &mut Machines) {
     for voter in ["hq2", "hq3"] {
         machines.replace(voter).await;
     }
-    machines.ok("hq", "cp -a ../you/keys /mnt/safe; cp ../backup/var/bank.jsonl .").await;
 
-    let [_, restore, _, start, _] = steps(RESTORE, "Restore head office");
-    machines.follow(&restore.replace(" north.jsonl south.jsonl", " --yes")).await;
-    let [admit, vote] = steps(RESTORE, "Restore several voters");
-    for block in [start, admit, &admit.replace("hq2", "hq3"), vote] {
-        machines.follow(&with_node_names(block)).await;
+    let [restore, admit, new_address] = steps(GUIDE, "Restore the cluster");
+    let [invite, _] = steps(GUIDE, "Add two more voters");
+    let invite_c = invite.replace('B', "C").replace("10.0.0.2", "10.0.0.3");
+    let export = "you$ export PAXBANK_NODES=10.0.0.9:8001 PAXBANK_IDENTITY=keys/admin.pem";
+    let restore = restore.replace("10.0.0.1", "10.0.0.9").replace("--user paxbank", "--user paxbank --yes");
+    for block in [new_address, export, &restore, invite, &invite_c, admit] {
+        machines.follow(&on_machines(block)).await;
     }
+
+    machines.ok("you", "grep -q A=10.0.0.9:7001 B.toml; grep -q =10.0.0.9:8001, keys/backup.env").await;
+    assert_eq!(machines.ok("hq", "cd /etc/paxbank; echo *.pem *.token").await, "A.pem *.token\n");
+}
+
+/// Loses the disk of A, which comes back with the files in `keys`. These must have the restored cluster's id.
+async fn replace_first_node(machines: &mut Machines) {
+    machines.replace("hq").await;
+    let comeback = "you$ scp -p keys/{A.toml,A.pem,access.toml} root@10.0.0.9:/etc/paxbank/
+        A# chown paxbank /etc/paxbank/A.pem
+        A# systemctl enable --now paxbank@A
+        you$ paxbank members replace A --yes --deadline 40s";
+    machines.follow(&on_machines(comeback)).await;
 }

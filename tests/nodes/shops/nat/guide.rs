@@ -5,7 +5,7 @@ use super::machines::{Machines, steps};
 
 pub const GUIDE: &str = "docs/operations/chain.md";
 const RECIPES: &str = "docs/operations/head-office.md";
-pub const RESTORE: &str = "docs/operations/backup.md";
+const RESTORE: &str = "docs/operations/backup.md";
 
 #[tokio::test]
 async fn the_guide_sets_up_a_chain_that_outlives_head_office_and_then_all_voters() {
@@ -101,10 +101,10 @@ async fn lose_head_office(machines: &mut Machines) {
     machines.follow(restarts).await;
     settle_sale(machines, "N-5").await;
 
-    // Head office knows no peer, so the others must find it.
+    // Head office knows no peer, so the others must find it, and it must tell the client of them.
     let comeback = "hq# cp -a /mnt/safe/. /etc/paxbank/
         hq# systemctl enable --now paxbank@hq
-        hq# export PAXBANK_NODES=hq2.example:8001 PAXBANK_IDENTITY=/etc/paxbank/admin.pem
+        hq# export PAXBANK_NODES=hq.example:8001 PAXBANK_IDENTITY=/etc/paxbank/admin.pem
         hq# paxbank members replace hq --yes --deadline 20s";
     machines.follow(comeback).await;
     machines.until("hq", "paxbank doctor | tee findings; grep -q 'problems: 0, warnings: 0' findings").await;

@@ -21,16 +21,19 @@ const AS_SERVICE: &str = "setpriv --reuid nobody --regid $(id -g nobody) --clear
 /// Stands in for `scp`. A remote path has been given the folder of the local machine, which this replaces.
 const SCP: &str = r#"scp() {
     local words=() word path
-    local -A machines=([10.0.0.1]=office [10.2.2.2]=hq2 [10.2.3.2]=hq3 [backup.example]=backup)
+    local -A machines=([10.0.0.1]=office [10.0.0.2]=office [10.0.0.9]=office [backup.example]=backup
+        [10.2.2.2]=hq2 [10.2.3.2]=hq3 [10.2.4.2]=hq4)
     for word; do
         case $word in
-            -p) ;;
-            -rp) words+=(-r) ;;
+            -p | -rp) ;;
             root@*) word=${word#root@} path=${word#*:}; words+=("../${machines[${word%%:*}]}/${path#"${PWD%/*}"/*/}") ;;
             *) words+=("$word") ;;
         esac
     done
-    cp --preserve=mode "${words[@]}"
+    path=${words[-1]}; unset 'words[-1]'
+    for word in "${words[@]}"; do
+        [[ $word -ef $path || $word -ef $path/${word##*/} ]] || cp -r --preserve=mode "$word" "$path"
+    done
 }"#;
 
 /// Returns the code blocks in a section of a page.
@@ -39,19 +42,25 @@ pub fn steps<const N: usize>(path: &str, heading: &str) -> [&'static str; N] {
     blocks.collect::<Vec<_>>().try_into().unwrap()
 }
 
+fn scp_commands(output: &str) -> Vec<&str> {
+    output.lines().map(str::trim).filter(|line| line.starts_with("scp ")).collect()
+}
+
 pub struct Machines {
     /// The service of each machine, by its unit. It is dropped before the networks.
     services: BTreeMap<String, (String, Child)>,
     pub chain: Chain,
     /// The `export` line of each machine.
     exports: BTreeMap<String, String>,
+    /// True if the `scp` commands that a command of a block prints are run at once.
+    pub obeys_scp: bool,
 }
 
 impl Machines {
     /// Installs the package on head office and on these machines. Returns `None` if the system has no NAT for tests.
     pub async fn install(others: &[&'static str]) -> Option<Self> {
         let chain = Chain::without_nodes(others)?;
-        let machines = Self { services: BTreeMap::new(), chain, exports: BTreeMap::new() };
+        let machines = Self { services: BTreeMap::new(), chain, exports: BTreeMap::new(), obeys_scp: false };
         for machine in others.iter().chain(&["hq"]) {
             machines.install_package(machine).await;
         }
@@ -61,9 +70,14 @@ impl Machines {
     /// Installs the package on the servers `hq2` and `hq3`.
     pub async fn install_voters(&mut self) {
         for (machine, number) in [("hq2", 2), ("hq3", 3)] {
-            self.chain.add_server(machine, number);
-            self.install_package(machine).await;
+            self.install_server(machine, number).await;
         }
+    }
+
+    /// Installs the package on a new server at 10.2.NUMBER.2.
+    pub async fn install_server(&mut self, machine: &'static str, number: usize) {
+        self.chain.add_server(machine, number);
+        self.install_package(machine).await;
     }
 
     async fn install_package(&self, machine: &str) {
@@ -101,6 +115,7 @@ impl Machines {
             .replace("chown paxbank", "chown nobody")
             .replace("hq2.example", "10.2.2.2")
             .replace("hq3.example", "10.2.3.2")
+            .replace("hq4.example", "10.2.4.2")
             .replace("hq.example", "10.0.0.1")
             .replace("new.example", "10.0.0.2")
     }
@@ -143,6 +158,9 @@ impl Machines {
                 let folder = self.chain.file(OFFICE, "etc").display().to_string();
                 output = self.ok(machine, command).await.replace(&folder, "/etc/paxbank");
                 assert!(!output.contains("guess of the time"), "a shop that has joined knows the time: {output}");
+                if self.obeys_scp {
+                    self.ok(machine, &scp_commands(&output).join("\n")).await;
+                }
             }
         }
         output
@@ -150,7 +168,7 @@ impl Machines {
 
     /// Runs the `scp` commands that a command at head office has printed, of which there must be one for each other voter.
     pub async fn copy_as_printed(&self, output: &str) {
-        let commands: Vec<_> = output.lines().map(str::trim).filter(|line| line.starts_with("scp ")).collect();
+        let commands = scp_commands(output);
         assert_eq!(commands.len(), 2, "{output}");
         self.ok("hq", &commands.join("\n")).await;
     }

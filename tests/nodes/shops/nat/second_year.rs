@@ -1,14 +1,19 @@
 //! A seeded operator takes a retail chain through its second year, with the commands of the manual.
 //!
 //! The seed orders the chores, chooses the trade between them, and decides what the operator forgets. The operator keeps
-//! books of everything that was acknowledged, and the ledger must agree with them after each restore.
+//! books of everything that was acknowledged, and the ledger must agree with them after each restore. With an odd seed,
+//! the chain has three voters, and other chores.
 //!
 //! `SECOND_YEAR_SEEDS=20` runs that many seeds, and `SECOND_YEAR_SEED=7` a single one.
 
 mod chores;
+mod disasters;
+mod nights;
 mod restores;
 mod trade;
+mod voters;
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -17,6 +22,7 @@ use tokio::sync::Semaphore;
 use tokio::task::LocalSet;
 use tokio::time::{Instant, sleep};
 
+use self::nights::Closure;
 use self::trade::Books;
 use super::chain::OFFICE;
 use super::guide::GUIDE;
@@ -40,6 +46,12 @@ enum Chore {
     IssueAndRevoke,
     Restore,
     RestoreWithoutExports,
+    RetireVoter,
+    LoseDisk,
+    CloseForAMonth,
+    StayOfflineForADay,
+    LoseTwoVoters,
+    LoseTwoVotersAndMove,
 }
 
 struct Operator {
@@ -47,7 +59,11 @@ struct Operator {
     entropy: Entropy,
     machines: Machines,
     books: Books,
+    /// The shops that are open.
     shops: Vec<&'static str>,
+    closure: Option<Closure>,
+    /// The machine of each voter. The operator works on the machine `hq`, whether or not it runs a voter.
+    voters: BTreeMap<&'static str, &'static str>,
     /// The name of head office.
     host: &'static str,
     /// The content of `bank.pem` on the first day.
@@ -82,6 +98,17 @@ impl Operator {
         std::fs::write(machines.chain.file(OFFICE, "cards.csv"), cards).unwrap();
         machines.follow(import).await;
 
+        let mut voters = BTreeMap::from([("hq", "hq")]);
+        if seed % 2 == 1 {
+            machines.install_voters().await;
+            machines.obeys_scp = true;
+            let [invite, admit] = steps(GUIDE, "Add two more voters");
+            for block in [invite, &invite.replace("hq2", "hq3"), admit] {
+                machines.follow(block).await;
+            }
+            voters.extend([("hq2", "hq2"), ("hq3", "hq3")]);
+        }
+
         let [backup, _] = steps(GUIDE, "Back up the history");
         machines.carry("/etc/paxbank/backup.pem /etc/paxbank/backup.env", "backup").await;
         machines.follow(backup).await;
@@ -93,6 +120,8 @@ impl Operator {
             machines,
             books: Books::of_first_day(&shops),
             shops,
+            closure: None,
+            voters,
             host: "hq.example",
             authority,
             revoked: Vec::new(),
@@ -104,12 +133,9 @@ impl Operator {
     }
 
     async fn work_for_a_year(&mut self) {
-        use Chore::{CloseShop, IssueAndRevoke, Rename, Renew, ReplaceToken, Restore, RestoreWithoutExports};
-        let mut chores = [Renew, Rename, ReplaceToken, CloseShop, IssueAndRevoke, Restore, RestoreWithoutExports];
-        chores.sort_by_cached_key(|_| self.entropy.number());
-
+        use Chore::{CloseShop, Rename, Restore, RestoreWithoutExports};
         let began = Instant::now();
-        for chore in chores {
+        for chore in self.draw_chores() {
             // Head office reports a dead backup a minute after its start, so other chores go on until it restarts.
             if matches!(chore, Rename | CloseShop | Restore | RestoreWithoutExports) {
                 self.revive_backup().await;
@@ -117,22 +143,62 @@ impl Operator {
             self.trade().await;
 
             println!("seed {} at {} s: {chore:?}", self.seed, began.elapsed().as_secs());
-            match chore {
-                Renew => self.renew().await,
-                Rename => self.rename().await,
-                ReplaceToken => self.replace_token().await,
-                CloseShop => self.close_shop().await,
-                IssueAndRevoke => self.issue_and_revoke().await,
-                Restore => self.restore().await,
-                RestoreWithoutExports => self.restore_without_exports().await,
-            }
+            self.do_chore(chore).await;
             self.check_credentials().await;
+            self.check_day().await;
+            self.count_down_closure().await;
         }
 
+        self.reopen_shop().await;
         self.revive_backup().await;
         self.check_books().await;
         self.wait_for_backup().await;
         self.until_doctor_says(HEALTHY).await;
+    }
+
+    fn draw_chores(&mut self) -> Vec<Chore> {
+        use Chore::{
+            CloseForAMonth, CloseShop, IssueAndRevoke, LoseDisk, LoseTwoVoters, LoseTwoVotersAndMove, Rename, Renew,
+            ReplaceToken, Restore, RestoreWithoutExports, RetireVoter, StayOfflineForADay,
+        };
+        let mut chores = if self.voters.len() == 1 {
+            vec![Renew, Rename, ReplaceToken, CloseShop, IssueAndRevoke, Restore, RestoreWithoutExports]
+        } else {
+            let with_keys = self.pick(&[Renew, ReplaceToken, IssueAndRevoke]);
+            vec![
+                with_keys,
+                RetireVoter,
+                LoseDisk,
+                CloseForAMonth,
+                StayOfflineForADay,
+                LoseTwoVoters,
+                LoseTwoVotersAndMove,
+            ]
+        };
+        chores.sort_by_cached_key(|_| self.entropy.number());
+        chores
+    }
+
+    async fn do_chore(&mut self, chore: Chore) {
+        match chore {
+            Chore::Renew => self.renew().await,
+            Chore::Rename => self.rename().await,
+            Chore::ReplaceToken => self.replace_token().await,
+            Chore::CloseShop => self.close_shop().await,
+            Chore::IssueAndRevoke => self.issue_and_revoke().await,
+            Chore::Restore => self.restore().await,
+            Chore::RestoreWithoutExports => self.restore_without_exports().await,
+            Chore::RetireVoter => self.retire_voter().await,
+            Chore::LoseDisk => self.lose_disk().await,
+            Chore::CloseForAMonth => self.close_for_a_month().await,
+            Chore::StayOfflineForADay => self.stay_offline_for_a_day().await,
+            Chore::LoseTwoVoters => self.lose_two_voters(self.host).await,
+            Chore::LoseTwoVotersAndMove => self.lose_two_voters("new.example").await,
+        }
+    }
+
+    fn pick<T: Copy>(&mut self, choices: &[T]) -> T {
+        choices[self.entropy.below(choices.len() as u64) as usize]
     }
 
     fn tosses_heads(&mut self) -> bool {

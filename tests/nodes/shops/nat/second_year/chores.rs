@@ -3,10 +3,10 @@
 use super::super::machines::steps;
 use super::Operator;
 
-const RECIPES: &str = "docs/operations/head-office.md";
+pub const RECIPES: &str = "docs/operations/head-office.md";
 
 impl Operator {
-    async fn borrow_ca_key(&mut self) {
+    pub async fn borrow_ca_key(&mut self) {
         let [borrow] = steps(RECIPES, "Borrow the CA key");
         self.follow(borrow).await;
     }
@@ -42,7 +42,8 @@ impl Operator {
 
     pub async fn replace_token(&mut self) {
         self.revoke_token().await;
-        match self.tosses_heads() {
+        // Only the restores of a single voter look for a forgotten copy.
+        match self.voters.len() == 1 && self.tosses_heads() {
             true => self.has_forgotten_copy = true,
             false => self.update_safe_copy().await,
         }
@@ -66,11 +67,11 @@ impl Operator {
         assert!(status == 2 && refusal.contains("authority.pem"), "{refusal}");
 
         self.borrow_ca_key().await;
-        self.machines.ok("hq", &format!("{issue}; cp /etc/paxbank/auditor.pem ../revoked")).await;
+        self.follow(&format!("hq# {issue}; cp /etc/paxbank/auditor.pem ../revoked")).await;
         let auditor = "PAXBANK_IDENTITY=../revoked/auditor.pem";
         self.machines.until("hq", &format!("{auditor} paxbank status")).await;
 
-        self.machines.ok("hq", "paxbank certs withdraw /etc/paxbank auditor").await;
+        self.follow("hq# paxbank certs withdraw /etc/paxbank auditor").await;
         self.revoked.push(auditor.to_owned());
         self.update_safe_copy().await;
     }

@@ -3,21 +3,21 @@
 use super::super::machines::steps;
 use super::{HEALTHY, Operator};
 
-const MANUAL: &str = "docs/operations/backup.md";
+pub const MANUAL: &str = "docs/operations/backup.md";
 const LACKS: &str = "that this restore lacks";
 
 /// The blocks of the recipe.
-struct Recipe {
+pub struct Recipe {
     export: &'static str,
-    copy_keys: &'static str,
-    restore: &'static str,
+    pub copy_keys: &'static str,
+    pub restore: &'static str,
     compare: &'static str,
-    start: &'static str,
+    pub start: &'static str,
     readmit: &'static str,
 }
 
 impl Recipe {
-    fn read() -> Self {
+    pub fn read() -> Self {
         let [export, restore, compare, start, readmit] = steps(MANUAL, "Restore head office");
         let (copy_keys, restore) = restore.split_once('\n').unwrap();
         Self { export, copy_keys, restore, compare, start, readmit }
@@ -43,11 +43,7 @@ impl Operator {
             }
         }
 
-        for shop in self.shops.clone() {
-            self.machines.ok(shop, "cp /mnt/safe/monitor.token .").await;
-            self.follow(&recipe.export.replace("north", shop)).await;
-            self.machines.ok("hq", &format!("cp ../{shop}/{shop}.jsonl ../{shop}/{shop}.access.toml .")).await;
-        }
+        self.export_in_shops(&recipe).await;
         self.follow(recipe.restore).await;
         let must_revoke_again = self.compare_access_files(&recipe).await;
 
@@ -115,6 +111,14 @@ impl Operator {
         self.follow(recipe.copy_keys).await;
     }
 
+    pub async fn export_in_shops(&mut self, recipe: &Recipe) {
+        for shop in self.shops.clone() {
+            self.machines.ok(shop, "cp /mnt/safe/monitor.token .").await;
+            self.follow(&recipe.export.replace("north", shop)).await;
+            self.machines.ok("hq", &format!("cp ../{shop}/{shop}.jsonl ../{shop}/{shop}.access.toml .")).await;
+        }
+    }
+
     /// Returns the findings of `doctor`, which must warn.
     async fn start_from_backup_alone(&mut self, recipe: &Recipe) -> String {
         self.follow(&recipe.restore.replace(" north.jsonl south.jsonl", "")).await;
@@ -123,10 +127,13 @@ impl Operator {
         findings
     }
 
-    /// Returns the findings of `doctor` once all shops have asked to return.
     async fn start_head_office(&mut self, recipe: &Recipe) -> String {
         self.follow(recipe.start).await;
-        let shops = self.shops.len();
+        self.until_shops_ask(self.shops.len()).await
+    }
+
+    /// Returns the findings of `doctor` once this many shops have asked to return.
+    pub async fn until_shops_ask(&mut self, shops: usize) -> String {
         self.until_output("paxbank doctor", |findings| findings.matches("brings it back with").count() == shops).await
     }
 
@@ -139,7 +146,7 @@ impl Operator {
         self.has_forgotten_copy
     }
 
-    async fn readmit(&self, recipe: &Recipe) -> String {
+    pub async fn readmit(&self, recipe: &Recipe) -> String {
         // No command of a test may take five minutes, so this one is repeated after a shorter deadline.
         let command = command_of(recipe.readmit).replace("5m", "20s --yes");
         let mut outputs = String::new();

@@ -39,7 +39,13 @@ impl Books {
         *self.cents.entry(to.to_owned()).or_default() += cents;
     }
 
-    fn next_serial(&mut self) -> u32 {
+    /// Returns the balance of each shop's `sales`, unless it is empty.
+    pub fn sales(&self) -> BTreeMap<String, i64> {
+        let sales = self.cents.iter().filter(|(account, cents)| account.starts_with("sales@") && **cents != 0);
+        sales.map(|(account, cents)| (account.clone(), *cents)).collect()
+    }
+
+    pub fn next_serial(&mut self) -> u32 {
         self.serial += 1;
         self.serial
     }
@@ -68,7 +74,7 @@ impl Operator {
     }
 
     /// Pays until the payment is acknowledged. Its reference keeps it from being made twice.
-    async fn pay(&mut self, machine: &str, from: &str, to: &str, cents: i64) {
+    pub async fn pay(&mut self, machine: &str, from: &str, to: &str, cents: i64) {
         let amount = format!("{}.{:02}", cents / 100, cents % 100);
         let reference = self.books.next_serial();
         self.machines.until(machine, &format!("paxbank transfer {from} {to} {amount} --reference Y-{reference}")).await;
@@ -109,7 +115,7 @@ impl Operator {
 
     /// Waits until everything is settled, and every open shop has all blocks.
     pub async fn wait_for_shops(&self) {
-        let nodes = self.shops.len() + 1;
+        let nodes = self.shops.len() + self.voters.len();
         let is_level = format!("[.nodes[].height // empty] | length == {nodes} and (unique | length == 1)");
         let script = format!("paxbank settle; paxbank status --output json | tee status; jq -e '{is_level}' status");
         self.machines.until("hq", &script).await;
