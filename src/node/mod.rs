@@ -582,6 +582,7 @@ impl Node {
             own_client: None,
             suspension: Default::default(),
             floats: Default::default(),
+            overdrafts: Vec::new(),
             peer_floats: None,
             site_news: None,
             settled_logs: None,

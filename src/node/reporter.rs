@@ -67,12 +67,13 @@ impl Reporter {
             _ => self.monitor.status().await.ok()?,
         };
         let access = status.access.unwrap_or_default();
-        let due = status.levels.map_or_default(|levels| levels.due);
+        let (due, overdrafts) = status.levels.map_or_default(|levels| (levels.due, levels.overdrafts));
         let report = SiteReport {
             trouble: access.trouble,
             free_bytes: self.room.as_ref().and_then(|room| *room.borrow()),
             certificate_end_s: access.ends_s,
             floats,
+            overdrafts,
             access_file: access.file,
             due: DueReport { late_ms: due.late_ms, sweeps: due.sweeps.count, refills: due.refills.count },
             guesses: access.guesses,

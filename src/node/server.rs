@@ -79,7 +79,7 @@ pub struct ServerConfig {
     pub access: Option<Access>,
     /// The free space on the disk of the store.
     pub(crate) room: Room,
-    /// The floats out of which the node advances money while it is cut off, one for each unit (A5).
+    /// The floats out of which the node advances money, one for each unit (A5).
     pub floats: Vec<Float>,
     /// The orders that get advances besides the sales of ordinary accounts.
     pub advance_also: AdvanceAlso,
@@ -216,7 +216,7 @@ impl Server {
         };
         let mut node = Node::start(node, seams).await?;
         node.advance_also(config.advance_also);
-        node.use_overdrafts(config.overdrafts);
+        node.use_overdrafts(config.overdrafts.clone());
         node.ledger.do_send(UseSuspension(suspension.clone()));
         let facts = config.access.as_ref().map(Access::facts).cloned().unwrap_or_default();
         prepare_for_clients(&mut node, &facts, config.kept_names).await;
@@ -239,6 +239,7 @@ impl Server {
             ports.settled_logs = Some(board.clone().recipient());
             ports.peer_floats = Some(board.clone().recipient());
             ports.floats = floats;
+            ports.overdrafts = config.overdrafts.iter().map(Overdraft::to_string).collect();
         }
         if let Ok(index) = &index {
             let added = node.summary().added.clone();

@@ -75,6 +75,8 @@ pub struct ClientPorts {
     /// The stores with which peers had connected before this start.
     pub(crate) peer_stores: BTreeMap<NodeId, Incarnation>,
     pub(crate) floats: FloatSources,
+    /// The settings of `--overdraft`, for the status.
+    pub(crate) overdrafts: Vec<String>,
     pub(crate) peer_floats: Option<Recipient<ReadPeerFloats>>,
     pub(crate) site_news: Option<Recipient<ReadSiteNews>>,
     pub(crate) settled_logs: Option<Recipient<LogsSettled>>,

@@ -39,6 +39,9 @@ pub struct SiteReport {
     pub certificate_end_s: Option<u64>,
     /// Its floats, as far as the client may read them.
     pub floats: BTreeMap<AccountId, FloatReport>,
+    /// Its settings of `--overdraft`, if it reports them and the client may read all accounts.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) overdrafts: Option<Vec<String>>,
     /// The wall clock of its machine, in milliseconds since 1970.
     pub clock_ms: u64,
     /// The periods for which it had to guess the time (D7).
@@ -93,6 +96,7 @@ impl SiteReport {
     const PROGRAM_MAX: usize = 32;
     const FINGERPRINT_MAX: usize = 80;
     const FLOATS_MAX: usize = 16;
+    const OVERDRAFTS_BYTES_MAX: usize = 2_000;
 
     /// Returns the report of a node of this program, without figures.
     pub(crate) fn new(state: State, reason: Option<String>) -> Self {
@@ -104,6 +108,7 @@ impl SiteReport {
             free_bytes: None,
             certificate_end_s: None,
             floats: BTreeMap::new(),
+            overdrafts: None,
             clock_ms: super::clock::machine_clock_ms(),
             guesses: Guesses::default(),
             is_replaying: false,
@@ -116,7 +121,10 @@ impl SiteReport {
     /// Cuts the report to a bounded size, and removes the floats of other sites.
     pub(crate) fn bounded(self, site: crate::types::NodeId) -> Self {
         let own_floats = self.floats.into_iter().filter(|(float, _)| float.home() == site);
+        // A list that was cut would seem to differ from those of other sites.
+        let overdrafts = self.overdrafts.filter(|settings| settings.join(",").len() <= Self::OVERDRAFTS_BYTES_MAX);
         Self {
+            overdrafts,
             reason: self.reason.map(|reason| text::brief(&reason, Self::TEXT_MAX)),
             trouble: self.trouble.map(|trouble| text::brief(&trouble, Self::TEXT_MAX)),
             program: text::brief(&self.program, Self::PROGRAM_MAX),
@@ -132,6 +140,7 @@ impl SiteReport {
         let words = |text: &Option<String>| text.as_ref().map(|text| text.replace(char::is_numeric, ""));
         self.state != earlier.state
             || self.floats != earlier.floats
+            || self.overdrafts != earlier.overdrafts
             || self.access_file != earlier.access_file
             || self.due.is_empty() != earlier.due.is_empty()
             || self.guesses != earlier.guesses

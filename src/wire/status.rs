@@ -210,6 +210,9 @@ pub struct Levels {
     /// The accounts out of which the node advances money, as far as the client may read them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub floats: Vec<AccountId>,
+    /// The node's settings of `--overdraft`. `None` if it does not report them, or if the client may not read all accounts.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) overdrafts: Option<Vec<String>>,
     /// The voters. Empty unless a block has named them.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub voters: BTreeSet<NodeId>,
@@ -247,6 +250,7 @@ impl Levels {
             total: None,
             further_units: Vec::new(),
             floats: Vec::new(),
+            overdrafts: None,
             voters: BTreeSet::new(),
             expiry_rules: Vec::new(),
             due: DueWork::default(),

@@ -40,7 +40,7 @@ impl Handler<SendReport> for TcpNetwork {
             let addresses = |voter: &NodeId| std::iter::repeat(*voter).zip(self.addresses_of(*voter));
             let voters = voters.iter().flat_map(addresses).collect();
             // The first frame of a connection must be short. Voters keep the floats that they know.
-            let report = SiteReport { floats: BTreeMap::new(), access_file: None, ..report };
+            let report = SiteReport { floats: BTreeMap::new(), overdrafts: None, access_file: None, ..report };
             let stop = StopReport { node: self.me, epoch: Some(epoch), report: report.into() };
             self.stop_report = Some(Task::spawn(stop.send(voters, self.access.clone(), self.timing)));
         }

@@ -50,6 +50,7 @@ pub(crate) enum Fault {
     StoreSettings,
     FloatExpires,
     FloatUnused,
+    OverdraftsDiffer,
     AmbiguousAccount,
     UpgradeUnfinished,
     StoreEmpty,

@@ -7,6 +7,7 @@ use serde::Serialize;
 
 use super::faults::Fault;
 use super::status::StatusReport;
+use crate::ledger::Overdraft;
 use crate::types::shell::paxbank;
 use crate::types::time::duration_text;
 use crate::types::{NodeId, UnitTable};
@@ -43,6 +44,16 @@ impl StatusReport {
     #[doc(hidden)]
     pub fn report_of(&self, site: NodeId) -> Option<&SiteReport> {
         self.news_of(site).filter_map(|news| news.report.as_ref()).max_by_key(|report| report.received_ms)
+    }
+
+    /// Returns the settings of `--overdraft` from the status of a site, or else from its last report. Returns `None` if
+    /// they are unknown. Texts that are no settings are left out, because a shop may be stolen.
+    pub(crate) fn overdrafts_of(&self, site: NodeId) -> Option<Vec<Overdraft>> {
+        let texts = match self.nodes.get(&site).and_then(Option::as_ref) {
+            Some(status) => &status.levels.as_ref()?.overdrafts,
+            None => &self.report_of(site)?.overdrafts,
+        };
+        Some(texts.as_ref()?.iter().filter_map(|text| text.parse().ok()).collect())
     }
 
     /// Describes the newest report of a shop in one line.

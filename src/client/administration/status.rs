@@ -71,10 +71,11 @@ impl StatusReport {
     fn correct_limited(&mut self, believes: impl Fn(NodeId) -> bool) {
         let Some(bank) = self.believed().max_by_key(|status| status.height).cloned() else { return };
         for status in self.nodes.values_mut().flatten().filter(|status| !believes(status.node)) {
+            let overdrafts = status.levels.as_mut().and_then(|levels| levels.overdrafts.take());
             let (mut floats, mut due) = status.levels.take().map_or_default(|levels| (levels.floats, levels.due));
             floats.retain(|float| float.home() == status.node);
             due.retain_names(|account| account.home() == status.node);
-            status.levels = bank.levels.clone().map(|levels| Levels { floats, due, rises_to: 0, ..levels });
+            status.levels = bank.levels.clone().map(|levels| Levels { floats, overdrafts, due, rises_to: 0, ..levels });
             status.homes = bank.homes.clone();
             status.heirs = bank.heirs.clone();
             status.voteless = bank.voteless;

@@ -1,7 +1,7 @@
 //! Floats: the accounts out of which a site advances money (A5), overdrafts (A15), and the list of what
 //! is owed to a float.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::str::FromStr;
 
@@ -128,6 +128,29 @@ pub struct Overdraft {
 }
 
 impl Overdraft {
+    /// Returns the overdraft that the first matching setting gives an account, if that is above 0.
+    pub(crate) fn of_account(settings: &[Self], units: &UnitTable, account: AccountId) -> Option<Amount> {
+        let setting = settings.iter().find(|setting| setting.matches(account))?;
+        setting.limit(units, account).ok().filter(|limit| *limit > Amount::ZERO)
+    }
+
+    /// Returns true if two lists of settings give each account the same overdraft, however they are spelled.
+    pub(crate) fn are_equivalent(one: &[Self], other: &[Self], units: &UnitTable) -> bool {
+        // The name from one pattern and the home from another stand for the accounts that both match.
+        let examples: Vec<_> = one.iter().chain(other).filter_map(Self::example).collect();
+        let homes: BTreeSet<_> = examples.iter().map(|example| example.home()).collect();
+        let accounts = examples.iter().flat_map(|named| homes.iter().map(|home| AccountId::new(named.name(), *home)));
+        accounts
+            .flatten()
+            .all(|account| Self::of_account(one, units, account) == Self::of_account(other, units, account))
+    }
+
+    /// Returns a list of settings as the flag accepts it, or `none`.
+    pub(crate) fn list_text(settings: &[Self]) -> String {
+        let texts: Vec<_> = settings.iter().map(Self::to_string).collect();
+        if texts.is_empty() { "none".to_owned() } else { texts.join(",") }
+    }
+
     pub(crate) fn matches(&self, account: AccountId) -> bool {
         self.accounts.matches(account)
     }
@@ -208,7 +231,8 @@ pub struct DebtsPage {
     pub limit: Option<Amount>,
     /// The sum of all debts to the float.
     pub owed: Amount,
-    /// The portion of that sum that is within overdrafts (A15). Only the first page has it.
+    /// The portion of that sum that is within overdrafts (A15). Only the first page has it. Among many debts, it may
+    /// lag by a few seconds.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub overdrawn: Amount,
     /// The number of all debts to the float.
@@ -250,6 +274,22 @@ impl DebtsPage {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a15_settings_are_equivalent_if_they_give_each_account_the_same_overdraft() {
+        let parse = |texts: &str| texts.split(',').flat_map(str::parse).collect::<Vec<Overdraft>>();
+        let euros = UnitTable::new("EUR:2".parse().unwrap());
+        for (one, other, expected) in [
+            ("card-*@*=3.00,plan-*@*=5.00", "plan-*@*=5 EUR,card-*@*=3.00", true),
+            ("sales@*=0.00,card-*@*=3.00", "card-*@*=3.00", true),
+            ("sales@*=0.00,*@*=3.00", "*@*=3.00,sales@*=0.00", false),
+            ("card-7@*=5.00,card-*@A=3.00", "card-*@A=3.00,card-7@*=5.00", false),
+            ("card-*@A=3.00", "card-*@*=3.00", false),
+            ("card-*@*=3.00", "", false),
+        ] {
+            assert_eq!(Overdraft::are_equivalent(&parse(one), &parse(other), &euros), expected, "{one} and {other}");
+        }
+    }
 
     #[test]
     fn a_limit_is_read_in_the_unit_of_its_float_and_never_guessed() {

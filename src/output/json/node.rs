@@ -65,6 +65,11 @@ pub(crate) struct StatusJson {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[cfg_attr(feature = "http", schema(required = false))]
     floats: Vec<NodeFloatJson>,
+    /// The node's overdrafts, such as `card-*@*=10.00`, if the caller may read all accounts. For a shop that was not
+    /// asked, they are from its last report.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[cfg_attr(feature = "http", schema(required = false))]
+    overdrafts: Vec<String>,
     /// The sites that delay this node's sweeps, because they may have renewed an expired card while they were offline.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[cfg_attr(feature = "http", schema(required = false))]
@@ -187,6 +192,7 @@ impl StatusJson {
             }),
             report: report.report_of(node).cloned(),
             floats: floats.map(|float| NodeFloatJson { float: *float }).collect(),
+            overdrafts: report.overdrafts_of(node).iter().flatten().map(ToString::to_string).collect(),
             sweeps_wait_for: awaited.copied().collect(),
             overdue: OverdueJson::of_site(report, node),
             state: status.map_or("unreachable", |status| status.state.name()),

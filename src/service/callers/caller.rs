@@ -205,6 +205,9 @@ impl Reads {
                 allowance.unforwarded.clear();
                 allowance.low_cash = None;
             }
+            for report in access.site_news.values_mut().filter_map(|news| news.report.as_mut()) {
+                report.overdrafts = None;
+            }
         }
 
         for report in access.site_news.values_mut().filter_map(|news| news.report.as_mut()) {
@@ -217,6 +220,10 @@ impl Reads {
         levels.floats.retain(|float| self.may_read(*float));
         levels.due.retain_names(|account| self.may_read(account));
         levels.unresolved.retain_names(|account| self.may_read(account));
+        // A setting may name a single card.
+        if !self.is_granted(|grants, _| grants.may_read_all()) {
+            levels.overdrafts = None;
+        }
         if !self.is_granted(|grants, _| grants.may_read_all() || grants.supply) {
             levels.total = None;
             for (_, total) in &mut levels.further_units {

@@ -383,6 +383,7 @@ impl Service {
                 chain: head.level,
                 rises_to: self.rises_to(),
                 floats: self.ports.floats.in_force(self.node).iter().map(|float| float.account()).collect(),
+                overdrafts: Some(self.ports.overdrafts.clone()),
                 ..levels
             }),
             ..status

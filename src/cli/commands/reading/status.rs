@@ -10,6 +10,7 @@ use crate::cli::commands::NodesArgs;
 use crate::cli::commands::shared::columns;
 use crate::cli::{CommandFailure, Finished, Report};
 use crate::client::{Client, LastHeard, State, Status, StatusReport};
+use crate::ledger::Overdraft;
 use crate::node::monitor::Hindrance;
 use crate::output::json;
 use crate::types::{NodeId, nodes_text};
@@ -101,9 +102,14 @@ fn report(report: &StatusReport) -> Report {
         (!sites.is_empty()).then_some((status.node, text))
     });
 
+    let overdrafts = report.nodes.keys().filter_map(|node| {
+        let settings = report.overdrafts_of(*node).filter(|settings| !settings.is_empty())?;
+        Some((*node, format!(": overdrafts {}", Overdraft::list_text(&settings))))
+    });
+
     // A bank with named voters can have many nodes, so nodes with the same remark share a line there.
     let mut remarks: Vec<(Vec<NodeId>, String)> = Vec::new();
-    for (node, text) in reasons.chain(accesses).chain(delays) {
+    for (node, text) in reasons.chain(accesses).chain(delays).chain(overdrafts) {
         match remarks.iter_mut().find(|(_, other)| *other == text && report.voters().is_some()) {
             Some((nodes, _)) => nodes.push(node),
             None => remarks.push((vec![node], text)),

@@ -1,4 +1,5 @@
-//! Checks that each float would lend in an outage, and that its debts will be collected afterwards.
+//! Checks that each float would lend in an outage, that its debts will be collected afterwards, and that all sites
+//! grant the same overdrafts.
 //!
 //! A *float* is an account out of which a site advances money that a customer has at unreachable sites (A5). A node
 //! itself reports a float that is missing or frozen.
@@ -10,9 +11,10 @@ use super::CheckResults;
 use crate::cli::commands::shared::debt_advice::{self, BorrowingOrders};
 use crate::cli::moment::Zone;
 use crate::client::{Client, Fault, ReadLevel, STATUS_WITHIN, StatusReport};
+use crate::ledger::Overdraft;
 use crate::types::shell::paxbank;
-use crate::types::{AccountId, Unit};
-use crate::wire::client::LIST_PAGE_MAX;
+use crate::types::{AccountId, NodeId, Unit, nodes_text};
+use crate::wire::client::{LIST_PAGE_MAX, Levels};
 
 /// Time limit for the advice about one debt, which may need a large block.
 const ADVICE_WITHIN: Duration = Duration::from_secs(10);
@@ -35,10 +37,47 @@ pub(super) async fn check_all(client: &Client, report: &StatusReport, findings: 
         }
     }
 
+    check_overdrafts(report, findings);
+
     let levels = report.believed().flat_map(|status| &status.levels);
     let creditors: BTreeSet<_> = levels.flat_map(|levels| &levels.unresolved.creditors).copied().collect();
     for float in creditors {
         check_debts(client, float, findings).await;
+    }
+}
+
+/// Warns if the sites that lend grant different overdrafts. A site whose settings are unknown differs from none.
+fn check_overdrafts(report: &StatusReport, findings: &mut CheckResults) {
+    let units = report.believed().find_map(|status| status.levels.as_ref()).map_or_default(Levels::units);
+    let mut groups: Vec<(Vec<Overdraft>, Vec<NodeId>)> = Vec::new();
+    for site in report.nodes.keys().copied().filter(|site| has_float(report, *site)) {
+        let Some(settings) = report.overdrafts_of(site) else { continue };
+        match groups.iter_mut().find(|(others, _)| Overdraft::are_equivalent(others, &settings, &units)) {
+            Some((_, sites)) => sites.push(site),
+            None => groups.push((settings, vec![site])),
+        }
+    }
+
+    if groups.len() > 1 {
+        let describe = |(settings, sites): &(Vec<Overdraft>, Vec<NodeId>)| {
+            format!("{} at {}", Overdraft::list_text(settings), nodes_text(sites))
+        };
+        let list: Vec<_> = groups.iter().map(describe).collect();
+        let message = format!("the lending sites have different overdrafts: {}", list.join("; "));
+        findings.warning(
+            Fault::OverdraftsDiffer,
+            "bank",
+            message,
+            "Give all nodes the same --overdraft, and restart them.",
+        );
+    }
+}
+
+/// Returns true if a site lends, according to its status, or else to its last report.
+fn has_float(report: &StatusReport, site: NodeId) -> bool {
+    match &report.nodes[&site] {
+        Some(status) => status.levels.as_ref().is_some_and(|levels| !levels.floats.is_empty()),
+        None => report.report_of(site).is_some_and(|last| last.floats.values().any(|float| float.limit.is_some())),
     }
 }
 
