@@ -15,6 +15,10 @@ use crate::types::AccountId;
 /// Interval at which the Ledger checks that its floats can advance.
 const CHECK_EVERY: Duration = Duration::from_secs(5);
 
+/// Pauses between two steps of a survey of the debts, and between two surveys. 20,000 debts take about three seconds.
+const SURVEY_STEP_PAUSE: Duration = Duration::from_millis(10);
+const SURVEY_PAUSE: Duration = Duration::from_secs(1);
+
 /// Gives the Ledger the floats out of which it advances money.
 #[derive(Debug, ActixMessage)]
 #[rtype(result = "()")]
@@ -84,8 +88,20 @@ impl Handler<UseAdvanceAlso> for LedgerActor {
 impl Handler<UseOverdrafts> for LedgerActor {
     type Result = ();
 
-    fn handle(&mut self, UseOverdrafts(overdrafts): UseOverdrafts, _: &mut Context<Self>) {
+    fn handle(&mut self, UseOverdrafts(overdrafts): UseOverdrafts, ctx: &mut Context<Self>) {
+        let needs_survey = !overdrafts.is_empty();
         self.core.set_overdrafts(overdrafts);
+        if needs_survey && !std::mem::replace(&mut self.has_survey_timer, true) {
+            self.survey_debts(ctx);
+        }
+    }
+}
+
+impl LedgerActor {
+    /// Keeps the sums of the debts within overdrafts up to date.
+    fn survey_debts(&mut self, ctx: &mut Context<Self>) {
+        let is_complete = self.core.survey_debts();
+        ctx.run_later(if is_complete { SURVEY_PAUSE } else { SURVEY_STEP_PAUSE }, Self::survey_debts);
     }
 }
 

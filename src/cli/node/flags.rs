@@ -124,8 +124,8 @@ pub(in crate::cli) struct NodeFlags {
           value_parser = advance_also)]
     pub advance_also: Vec<AdvanceAlso>,
     /// Accounts that may pay more than they have, and the most that each may owe, such as 'card-*@*=10.00'. A node with
-    /// --advance lends the missing amount, and the next top-up repays it. Repeat the flag for other accounts; the first
-    /// match counts. Must be the same at all nodes.
+    /// --advance lends what a purchase lacks, and the next top-up repays it. Repeat the flag for other accounts; the
+    /// first match counts. Must be the same at all nodes.
     #[arg(
         long = "overdraft",
         id = "overdraft",

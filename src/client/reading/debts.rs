@@ -1,6 +1,6 @@
 //! The list of who owes a float what (A6).
 //!
-//! A *float* is an account out of which a site that is cut off advances money to its customers.
+//! A *float* is an account out of which a site advances money to its customers.
 
 use std::time::Duration;
 

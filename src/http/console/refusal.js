@@ -13,6 +13,13 @@ const NO_ADVANCE = {
     packs_expired: ' Too many of the credits have expired for an advance of the rest.',
 };
 
+/** @type {Record<string, string>} */
+const NO_OVERDRAFT = {
+    not_a_purchase: ' The overdraft is only for purchases.',
+    empty_account: ' An empty card can use its overdraft only if its last debit was a purchase.',
+    history_unknown: ' The overdraft was not used, because the last debit of the card could not be read.',
+};
+
 /**
  * Returns the reason why a payment is refused. It starts with "Insufficient funds" only if that is the cause.
  * @param {{ from: string | string[], amount?: string, at?: string }} payment
@@ -25,14 +32,15 @@ export function refusal({ from, amount = '0', at }, { code, enough, message, obs
     const site = at ? `site ${at}` : 'the home site';
     const why = waiting.length > 0 ? `payments at ${list(waiting)} are waiting for a daily limit` : `${site} cannot reach ${list(absent) || 'the other sites'}`;
     const onlyHere = () => `Only ${sum(here, unit)} is available here, because ${why}.`;
+    const noOverdraft = NO_OVERDRAFT[obstacle] ?? '';
     if (code === 'cut_off') {
         const limit = here === total ? '' : ` Only ${sum(here, unit)} of that can be paid here.`;
-        if (!enough) return `Insufficient funds: ${has} about ${sum(total, unit)} available.${limit} Recent top-ups may be missing, because ${why}.`;
+        if (!enough) return `Insufficient funds: ${has} about ${sum(total, unit)} available.${limit} Recent top-ups may be missing, because ${why}.${noOverdraft}`;
         return `${onlyHere()} ${has} about ${sum(total, unit)} in total.${NO_ADVANCE[obstacle] ?? ''}`;
     }
-    if (code === 'insufficient_funds' && !absent.length) return `Insufficient funds: ${has} ${sum(here, unit)} available.`;
+    if (code === 'insufficient_funds' && !absent.length) return `Insufficient funds: ${has} ${sum(here, unit)} available.${noOverdraft}`;
     if (code !== 'too_late' && code !== 'insufficient_funds') return `Not paid. ${sentence(message)}`;
-    if (waiting.length > 0 || (here != null && BigInt(here) < BigInt(amount))) return onlyHere();
+    if (waiting.length > 0 || (here != null && BigInt(here) < BigInt(amount))) return `${onlyHere()}${noOverdraft}`;
     return `Not paid, because ${site} did not decide in time. Try again.`;
 }
 

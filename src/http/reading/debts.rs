@@ -1,6 +1,6 @@
 //! The request for the list of who owes a float what.
 //!
-//! A *float* is an account out of which a site that is cut off advances money to its customers.
+//! A *float* is an account out of which a site advances money to its customers.
 
 use std::sync::Arc;
 

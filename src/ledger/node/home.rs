@@ -95,7 +95,7 @@ use crate::ledger::requests::request::{Approval, Request, Ticket};
 use crate::ledger::requests::search_stamp::SearchStamp;
 use crate::types::{Height, NodeId, Seq};
 pub use action::{HomeAction, own_entries_wait_for};
-use advances::{Floats, Repayments};
+use advances::{DebtSurvey, Floats, Repayments};
 use clock::Clock;
 pub(crate) use clock::HORIZON_AHEAD;
 pub(crate) use clock::SavedTime;
@@ -169,6 +169,7 @@ pub struct Home {
     holds: Holds,
     floats: Floats,
     repayments: Repayments,
+    debt_survey: DebtSurvey,
     forwarding: ForwardQueue,
     lineage_changes: LineageChanges,
     agenda: Agenda,
@@ -214,6 +215,7 @@ impl Home {
             holds: Holds::default(),
             floats: Floats::default(),
             repayments: Repayments::default(),
+            debt_survey: DebtSurvey::default(),
             forwarding: ForwardQueue::default(),
             lineage_changes: LineageChanges::default(),
             agenda: Agenda::default(),

@@ -8,6 +8,7 @@ use std::collections::BTreeSet;
 use super::card_sale::{CardSale, SaleKind};
 use super::deadline::Deadline;
 use super::hold_end::HoldEnd;
+use super::last_debit::DebitSearch;
 use super::past::{Described, Past};
 use super::request::Request;
 use super::search_stamp::SearchStamp;
@@ -100,6 +101,8 @@ pub struct Leg {
     pub key_questions: Vec<Described>,
     /// Present if the payment sells its payee as a new card (Q5).
     pub sale: Option<Box<CardSale>>,
+    /// Present once the Ledger has asked for the last debits of empty payers (A16).
+    pub debit_search: Option<Box<DebitSearch>>,
     /// The time from which the budget of a till's request counts, if that has reached the node earlier (A10).
     pub arrived: Option<Deadline>,
     /// The leg with the replaced cards that have used its id or its reference. It is looked up, and never paid (C12).
@@ -127,6 +130,7 @@ impl From<Described> for Leg {
             hold_end: HoldEnd::AsListed,
             key_questions: Vec::new(),
             sale: None,
+            debit_search: None,
             arrived: None,
             first_attempt: None,
             searched: SearchStamp::NEVER_STALE,

@@ -10,6 +10,7 @@ pub(super) mod float;
 pub(super) mod grounds;
 pub(super) mod guesses;
 pub(crate) mod hold_end;
+pub(crate) mod last_debit;
 pub(super) mod leg;
 pub(crate) mod log_search;
 pub(super) mod obstacle;

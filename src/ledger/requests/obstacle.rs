@@ -1,10 +1,10 @@
-//! The circumstances of a refusal at a site that is offline (A8). They leave its code as it is, and are not stored.
+//! The circumstances of a refusal, such as why a site has not lent (A8). They leave its code as it is, and are not stored.
 
 use serde::{Deserialize, Serialize};
 
 use super::float::AdvanceAlso;
 
-/// The reason why a site could not approve a payment without the other sites.
+/// The reason why a site could not approve a payment without the other sites, or with an overdraft.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
@@ -35,6 +35,12 @@ pub enum Obstacle {
     Packs = 12,
     /// The payer would owe more than its packs that have not expired.
     PacksExpired = 13,
+    /// The payee is named `cash`, or has an overdraft itself, so the payer cannot use its overdraft.
+    NotAPurchase = 14,
+    /// The payer is empty, and its last debit was no purchase, so it cannot use its overdraft.
+    EmptyAccount = 15,
+    /// The payer is empty, and the site could not read its last debit, so it has granted no overdraft.
+    HistoryUnknown = 16,
     /// An obstacle of a later version.
     // serde needs this variant last, and programs may rely on its released number.
     #[serde(other)]

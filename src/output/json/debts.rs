@@ -1,6 +1,6 @@
 //! The JSON forms of floats, and of the debts to them.
 //!
-//! A *float* is an account out of which a site that is cut off advances money to its customers.
+//! A *float* is an account out of which a site advances money to its customers.
 
 use serde::Serialize;
 

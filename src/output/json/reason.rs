@@ -77,8 +77,9 @@ pub(crate) struct ReasonJson {
     #[cfg_attr(feature = "http", schema(required = false))]
     pub(crate) id_ahead: bool,
     /// With `cut_off`, why no advance was made: `advance_right`, `advance_limit`, `float_empty`, `float_unusable`,
-    /// `no_float`, `not_a_sale`, `packs` or `packs_expired`. With `unknown_account`: `may_be_new`, `new_prefix` or `payee_site`. With
-    /// `unknown_payment`: `may_be_elsewhere`. With `account_exists`: `may_be_in_use`.
+    /// `no_float`, `not_a_sale`, `packs` or `packs_expired`. With `cut_off` or `insufficient_funds`, why no overdraft
+    /// was granted: `not_a_purchase`, `empty_account` or `history_unknown`. With `unknown_account`: `may_be_new`,
+    /// `new_prefix` or `payee_site`. With `unknown_payment`: `may_be_elsewhere`. With `account_exists`: `may_be_in_use`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(feature = "http", schema(value_type = Option<String>))]
     pub(crate) obstacle: Option<Obstacle>,

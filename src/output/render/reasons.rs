@@ -223,6 +223,9 @@ impl Explanation<'_> {
 
     fn obstacle(&self) -> Option<String> {
         let text = match self.receipt.obstacle? {
+            to_overdraft @ (Obstacle::NotAPurchase | Obstacle::EmptyAccount | Obstacle::HistoryUnknown) => {
+                obstacle_text(to_overdraft).into()
+            }
             _ if self.could_not_pay_anyway() => return None,
             Obstacle::MayBeNew if !self.receipt.waiting.is_empty() => "Its opening may not be settled yet.".into(),
             obstacle => self.receipt.advice.map_or_else(|| obstacle_text(obstacle).into(), advice_text),
@@ -285,6 +288,16 @@ pub(crate) fn obstacle_text(obstacle: Obstacle) -> &'static str {
         Obstacle::FloatUnusable => "No advance was made, because the site's float is unusable. See paxbank status.",
         Obstacle::Packs => "No advance was made, because this site does not lend to accounts with packs.",
         Obstacle::PacksExpired => "No advance was made, because too many of the account's credits have expired.",
+        Obstacle::NotAPurchase => {
+            "The overdraft is only for purchases, and not for payments to cash or to an account that has an overdraft."
+        }
+        Obstacle::EmptyAccount => {
+            "An empty account can use its overdraft only if its last debit was a purchase. Top it up first."
+        }
+        Obstacle::HistoryUnknown => {
+            "The overdraft was not used, because this site could not read the empty account's last debit. Top it up, \
+             or try a new payment later."
+        }
         Obstacle::MayBeNew => "The account may be new, and not yet known here. Try again when its site is reachable.",
         Obstacle::MayBeElsewhere => {
             "If the sale was made there and is not settled yet, refund it there. If the card was replaced there, \

@@ -4,6 +4,7 @@ mod card_sales;
 pub(super) mod given_up;
 mod hold_payers;
 pub(super) mod keys;
+mod last_debits;
 mod lost_cards;
 pub(super) mod orders;
 pub(super) mod own_client;

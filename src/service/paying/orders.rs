@@ -141,6 +141,7 @@ fn read_legs(legs: Vec<CallLeg>, wait: Wait, until: Deadline, tells_balance: boo
             hold_end: HoldEnd::AsListed,
             key_questions: Vec::new(),
             sale: sale.map(|kind| CardSale::new(kind).into()),
+            debit_search: None,
             arrived: None,
             first_attempt: None,
             searched: SearchStamp::NEVER_STALE,

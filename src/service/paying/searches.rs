@@ -54,6 +54,8 @@ impl Service {
             }
             self.look_up(index, &mut legs).await.ok()?;
         }
+
+        self.read_last_debits(index, &mut legs).await;
         Some(legs)
     }
 }

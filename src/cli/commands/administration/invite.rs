@@ -83,7 +83,7 @@ pub(in crate::cli) struct Invite {
     /// Address on which the node serves HTTP.
     #[arg(long, value_name = "HOST:PORT", value_parser = address)]
     http_listen: Option<String>,
-    /// The most that the shop lends a customer from float@NAME while it is offline. Repeat the flag for other units:
+    /// The most that the shop lends a customer from float@NAME. Repeat the flag for other units:
     /// "500 PTS" is lent from pts-float@NAME if that unit is for pts-*.
     #[arg(long, value_name = "AMOUNT")]
     advance: Vec<String>,

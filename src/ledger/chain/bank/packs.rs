@@ -78,9 +78,9 @@ impl Loads {
         earliest?.date().ms()
     }
 
-    /// Returns the date of the latest load, unless the list is empty.
+    /// Returns the date of the latest load, unless there are none, or only advances.
     pub(in crate::ledger) fn last_date(&self) -> Option<End> {
-        self.0.last().map(|load| load.date())
+        self.0.last().map(|load| load.date()).filter(|date| *date != End::OF_ADVANCES)
     }
 
     /// Returns the date of the earliest load that is no advance, even if it is spent, unless that load never expires.

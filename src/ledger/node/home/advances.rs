@@ -10,6 +10,8 @@
 mod obstacles;
 mod overdraft;
 mod repay;
+mod standing;
+mod survey;
 mod uncovered;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -22,7 +24,10 @@ use crate::ledger::node::home::successors::CardLineage;
 use crate::ledger::{AdvanceAlso, DebtMark, DebtsPage, Details, Float, LEVEL_WITH_ADVANCES, Leg, Obstacle, Overdraft};
 use crate::types::{AccountId, Amount, SumError, TransferId, sum};
 pub(crate) use overdraft::OverdraftFault;
+pub(super) use overdraft::OverdraftVerdict;
 pub(super) use repay::{DebtCover, Repayments};
+pub(super) use standing::empty_card;
+pub(super) use survey::DebtSurvey;
 pub(super) use uncovered::uncovered_debts;
 
 /// The money that one payer of a payment borrows.
@@ -288,6 +293,7 @@ impl Floats {
     pub(super) fn debts_page(
         &self,
         local: &LocalBank,
+        survey: &DebtSurvey,
         float: AccountId,
         after: Option<AccountId>,
         count: usize,
@@ -309,7 +315,7 @@ impl Floats {
             is_current: current.is_some(),
             limit: setting.and_then(|setting| setting.limit(local.bank.units()).ok()),
             owed,
-            overdrawn: if after.is_none() { self.overdrawn(local, all, float) } else { Amount::ZERO },
+            overdrawn: if after.is_none() { survey.overdrawn(local, self, all, float) } else { Amount::ZERO },
             debtors: debtors as u64,
             advanced: since_start(&self.advanced),
             repaid: since_start(&self.repaid),

@@ -111,6 +111,7 @@ impl Home {
         let judge = ChoreJudge {
             local: &self.local,
             limited: &self.limited,
+            floats: &self.floats,
             clock: &self.clock,
             agenda: &self.agenda,
             voters_ms,
@@ -237,6 +238,7 @@ impl Home {
         let judge = ChoreJudge {
             local: &self.local,
             limited: &self.limited,
+            floats: &self.floats,
             clock: &self.clock,
             agenda: &self.agenda,
             voters_ms,

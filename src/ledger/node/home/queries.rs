@@ -273,7 +273,7 @@ impl Home {
         self.is_ready().then(|| self.floats.faults(&self.local)).into_iter().flatten()
     }
 
-    /// Returns the overdrafts that this node cannot grant, although it has a float for them.
+    /// Returns the overdrafts that no sale can use, or that this node cannot grant although it has a float for them.
     pub(crate) fn overdraft_faults(&self) -> impl Iterator<Item = (&Overdraft, OverdraftFault)> {
         self.is_ready().then(|| self.floats.overdraft_faults(&self.local)).into_iter().flatten()
     }
@@ -285,7 +285,7 @@ impl Home {
 
     /// Returns up to `count` debts to an account, from the one after `after` on. `None` if the account does not exist.
     pub fn debts_page(&self, float: AccountId, after: Option<AccountId>, count: usize) -> Option<DebtsPage> {
-        self.floats.debts_page(&self.local, float, after, count)
+        self.floats.debts_page(&self.local, &self.debt_survey, float, after, count)
     }
 
     /// Returns the customers' money that nobody can spend while this site is off, by account, the largest amount first.

@@ -49,6 +49,11 @@ impl Home {
 
 /// Debts.
 impl Home {
+    /// Takes one step in adding up the debts that are within overdrafts. Returns true if the sums are complete.
+    pub(crate) fn survey_debts(&mut self) -> bool {
+        self.debt_survey.take_step(&self.local, &self.floats)
+    }
+
     /// Repays the floats out of the spendable money of indebted parts, as far as the log has room (A6).
     pub(super) fn repay_debts(&mut self, step: &mut Step) {
         if !self.repayments.is_due(&self.local) || !self.is_deciding() {

@@ -26,7 +26,7 @@ pub(super) struct FundingFlags {
     /// The amount for cash, which funds the cards and top-ups that the shop sells.
     #[arg(long, value_name = "AMOUNT", requires = "from", value_parser = parse_amount)]
     cash: Option<TypedAmount>,
-    /// The amount for float, from which the shop lends while it is offline [default: 0].
+    /// The amount for float, from which the shop lends to customers [default: 0].
     #[arg(long, value_name = "AMOUNT", requires = "from", value_parser = parse_amount)]
     float: Option<TypedAmount>,
 }

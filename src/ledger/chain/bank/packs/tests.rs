@@ -60,3 +60,9 @@ fn p5_a_refund_reduces_the_first_date_that_is_not_earlier() {
     assert_eq!(loads.without_load(load(15, 9)), list(&[(10, 5), (30, 5)]));
     assert_eq!(loads.without_load(load(31, 1)), loads);
 }
+
+#[test]
+fn p9_an_account_that_has_only_borrowed_has_no_date_to_pass_on() {
+    let loads = Loads::default().with_load((End::OF_ADVANCES, Amount::new(5)).into(), 0, 1_000);
+    assert_eq!(loads.last_date(), None);
+}

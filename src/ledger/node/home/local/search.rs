@@ -115,6 +115,16 @@ impl LocalBank {
         })
     }
 
+    /// Returns the newest unsettled entry with a key for which `read` has a result, together with that result.
+    pub(in crate::ledger::node::home) fn find_newest_with<T>(
+        &self,
+        key: &LogKey<'static>,
+        read: impl Fn(&Operation, Option<&Details>) -> Option<T>,
+    ) -> Option<(Seq, T)> {
+        let read_at = |seq| Some((seq, read(self.unsettled_entry(seq)?, self.book.extras().details(seq))?));
+        self.seqs_with(key).into_iter().rev().find_map(read_at)
+    }
+
     /// Frees the tables that a block has outdated.
     pub(in crate::ledger::node::home) fn drop_settled_keys(&mut self) {
         let log_first = self.log_first();

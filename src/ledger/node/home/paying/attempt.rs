@@ -24,6 +24,7 @@ use super::bill::{Bill, BillShare, Division, Need, ZeroTransfers, divide};
 use super::patience::Stage;
 use super::rules::{Judge, Judgement, Objection};
 use super::{AdmittedOrder, pay_out};
+use crate::ledger::last_debit::{DebitSearch, EndedWait};
 use crate::ledger::node::home::advances::Advance;
 use crate::ledger::node::home::references::ClaimVerdict;
 use crate::ledger::node::home::successors::{CardLineage, Succession};
@@ -53,7 +54,18 @@ pub(in crate::ledger::node::home) struct Waited<'a> {
     pub(super) has_asked_enough: bool,
 }
 
-impl Waited<'_> {
+impl<'a> Waited<'a> {
+    /// Returns the events that an order had waited for before its search.
+    pub(super) fn before_search(ended: &'a EndedWait) -> Self {
+        let not_heard = ended.not_heard.as_ref();
+        let stage = if ended.is_out_of_time { Stage::Over } else { Stage::Patience };
+        Self { number: ended.number, not_heard, last_not_heard: not_heard, stage, ..Self::default() }
+    }
+
+    fn ended(&self) -> EndedWait {
+        EndedWait { number: self.number, not_heard: self.not_heard.cloned(), is_out_of_time: self.is_impatient() }
+    }
+
     fn is_impatient(&self) -> bool {
         self.stage != Stage::Patience
     }
@@ -77,6 +89,8 @@ pub(in crate::ledger::node::home) enum Attempt {
     Waits(Vec<Need>),
     /// The order cannot be decided before the service has searched for it again.
     NeedsSearch,
+    /// The order cannot be decided before the service has completed this search (A16).
+    NeedsLastDebits(Box<DebitSearch>),
 }
 
 /// The entries of an approved order, which are one group.
@@ -232,8 +246,8 @@ impl Judge<'_> {
         let connected = divide(self.local, bills, |payer| self.reachable(bills, payer, unheard));
 
         // A customer does not wait for a site that may hang, only to make her overdraft smaller.
-        let would_pass =
-            connected.short.is_none() || self.is_enough(bills, &connected, unheard) && self.overdraw(divided).is_none();
+        let would_pass = connected.short.is_none()
+            || self.is_enough(bills, &connected, unheard) && self.overdraw(divided).is_denied();
         missing.is_none() && would_pass && connected.amounts != here.amounts
     }
 

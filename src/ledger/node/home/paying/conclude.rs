@@ -45,8 +45,13 @@ impl Home {
             self.gather_inherited_funds(step, &order);
         }
 
-        let stage = if self.waits_in_vain(&order) { Stage::Over } else { Stage::Patience };
-        let waited = Waited { stage, ..Waited::default() };
+        // An order that returns with the last debits of its payers has already waited for funds (A16).
+        let search = order.legs[0].debit_search.as_deref();
+        let mut waited = search.map_or_default(|search| Waited::before_search(&search.ended_wait));
+        if self.waits_in_vain(&order) {
+            waited.stage = Stage::Over;
+        }
+
         let may_wait = order.legs[0].payment.until != Deadline::AT_ONCE;
         match self.judge().attempt(&order, waited) {
             Attempt::Waits(_) if !may_wait || self.pending.undecided_len() >= self.limits.waiting_max => {
@@ -220,6 +225,12 @@ impl Home {
                     self.search_pending_again(step, pending);
                 }
             }
+            Attempt::NeedsLastDebits(search) => {
+                if let Some(mut pending) = self.pending.remove(number) {
+                    pending.order.legs.to_mut()[0].debit_search = Some(search);
+                    self.search_pending_again(step, pending);
+                }
+            }
             // The order stays pending, for example until the next block makes room in the log.
             Attempt::NotNow(answer) if !matches!(answer, Answer::NotReady | Answer::Conflict) => {}
             attempt => {
@@ -281,6 +292,10 @@ impl Home {
             }
             Attempt::Waits(_) => step.actions.reply_all(waiters, &Answer::Pending),
             Attempt::NeedsSearch => self.search_again(step, order.legs.to_vec(), waiters),
+            Attempt::NeedsLastDebits(search) => {
+                let leg = Leg { debit_search: Some(search), ..order.legs[0].clone() };
+                self.search_again(step, vec![leg], waiters);
+            }
         }
 
         step.repeated_ms = None;

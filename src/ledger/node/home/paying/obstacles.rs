@@ -79,13 +79,16 @@ impl Judge<'_> {
 
     /// Returns the circumstance of a leg's refusal and the advice for it, by the present state of this site.
     pub(super) fn obstacle_to(&self, leg: &Leg, is_in_group: bool, grounds: &Grounds) -> Split {
-        let Refusal::CutOff { total, .. } = *grounds.refusal() else {
-            return Split { obstacle: self.obstacle_to_account(grounds, false), ..Split::default() };
+        let to_overdraft = || if is_in_group { None } else { self.obstacle_to_overdraft(leg) };
+        let total = match *grounds.refusal() {
+            Refusal::CutOff { total, .. } => total,
+            Refusal::InsufficientFunds { .. } => return Split { obstacle: to_overdraft(), ..Split::default() },
+            _ => return Split { obstacle: self.obstacle_to_account(grounds, false), ..Split::default() },
         };
 
         let obstacle = self.floats.obstacle_to_advance(self.local, leg, is_in_group, total);
         let advice = obstacle.and_then(|obstacle| self.floats.advice(self.local, leg, is_in_group, total, obstacle));
-        Split { obstacle, advice, ..Split::default() }
+        Split { obstacle: obstacle.or_else(to_overdraft), advice, ..Split::default() }
     }
 
     /// Returns why an account that is unknown here may exist, or could not be opened. `is_silent` is true if the

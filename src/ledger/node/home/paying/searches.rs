@@ -2,7 +2,7 @@
 //!
 //! For example, a till repeats an order with a new card's number just before its site learns that this card replaces a
 //! lost one. The service has then searched only the new card's payments, so "nothing found" does not prove that the
-//! order is new.
+//! order is new. An overdraft for an empty card takes the same way, because only the index has its last debit (A16).
 //!
 //! The order is pending during the second search, so it keeps its ids and its references, and a copy or a cancellation
 //! finds it (R10, R20). It is not attempted meanwhile, and afterwards takes all steps of `paying.rs` again.

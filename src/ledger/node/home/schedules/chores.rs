@@ -9,6 +9,7 @@ use super::agenda::SweepTimes;
 use super::mistimed::has_uncovered_debt;
 use super::{Agenda, EarlySales, LoadsEnd, Timing, packs};
 use crate::ledger::chain::accounts::Place;
+use crate::ledger::node::home::advances::Floats;
 use crate::ledger::node::home::limited::LimitedSites;
 use crate::ledger::node::home::own_entry::OwnEntry;
 use crate::ledger::node::home::successors::{CardLineage, InheritedDate, RefillMove};
@@ -60,6 +61,7 @@ pub(in crate::ledger::node::home) enum NextStep {
 pub(in crate::ledger::node::home) struct ChoreJudge<'a> {
     pub(in crate::ledger::node::home) local: &'a LocalBank,
     pub(in crate::ledger::node::home) limited: &'a LimitedSites,
+    pub(in crate::ledger::node::home) floats: &'a Floats,
     pub(in crate::ledger::node::home) clock: &'a Clock,
     pub(in crate::ledger::node::home) agenda: &'a Agenda,
     /// The time that a majority of the voters has reached.
@@ -166,7 +168,9 @@ impl ChoreJudge<'_> {
         let nobody = BTreeSet::new();
         if expired(&nobody) == Amount::ZERO {
             if packs::debt_report_ms(local, account).is_some_and(|report_ms| report_ms <= self.voters_ms) {
-                return NextStep::Hindered(OverdueReason::OwesAdvance);
+                // An overdraft explains the debt without any sweep. A further loan queues the account again.
+                let is_overdraft = self.floats.is_within_overdraft(local, account);
+                return if is_overdraft { NextStep::Nothing } else { NextStep::Hindered(OverdueReason::OwesAdvance) };
             }
             return packs::next_sweep_ms(local, account, at).map_or(NextStep::Nothing, NextStep::Later);
         }

@@ -46,7 +46,7 @@ fn date_of_load(local: &LocalBank, account: AccountId, details: Option<&Details>
     let term = local.bank.expiry_rule_for(account).and_then(|rule| rule.end_of_term(start_ms)).unwrap_or(End::Never);
 
     let Some(&old) = details.and_then(|details| details.replaces.as_deref()) else { return term };
-    match local.last_date_of(old).filter(|date| *date != End::OF_ADVANCES) {
+    match local.last_date_of(old) {
         // A card without packs can be topped up after its date, and that money must not expire at once.
         Some(date) if successors::is_replaced(local, old) && !local.has_expired(old) => date,
         Some(date) if date.latest_ms() > term.latest_ms() => date,

@@ -1,22 +1,28 @@
-//! Tests of overdrafts (A15). Site A lends up to 20, and cards may owe 10.
+//! Tests of overdrafts (A15, A16). Site A lends up to 20, and cards may owe 10.
 
 use super::*;
+use crate::ledger::last_debit::LastDebit;
 use crate::ledger::node::home::tests::sites::outcomes;
 use crate::ledger::{Order, Price, RepetitionFacts};
 
-/// An empty card.
+/// A card that has spent all its money in a sale, which is still in the log.
 const EMPTY: &str = "card-0@A";
+
+/// An empty card without entries in the log.
+const IDLE: &str = "card-idle@A";
 
 /// The remote part of a card that has 4 at B.
 const CARD: &str = "card-4..B@A";
 
 /// Returns the site while it is cut off, with this much in its float.
 fn site_with(in_float: u64) -> Site {
-    let cards = [(EMPTY, 0), ("card-1@A", 1), ("card-4@B", 4), (CARD, 0), ("card-50@B", 1), ("card-50..B@C", 49)];
-    let genesis = genesis_with(&[&cards[..], &[("gift@A", 3), ("lender@A", in_float)]].concat());
+    let cards = [(EMPTY, 1), ("card-1@A", 1), ("card-4@B", 4), (CARD, 0), ("card-50@B", 1), ("card-50..B@C", 49)];
+    let genesis =
+        genesis_with(&[&cards[..], &[(IDLE, 0), ("cash@A", 0), ("gift@A", 3), ("lender@A", in_float)]].concat());
     let mut site = Site::of(&genesis, crate::ledger::LEVEL_WITH_ADVANCES, HomeLimits::default());
     site.home.set_floats(vec![Float::new(account("lender@A"), Amount::new(20))]);
     site.home.set_overdrafts(vec!["card-*@*=10".parse().unwrap()]);
+    assert!(site.sells(EMPTY, 1));
     site
 }
 
@@ -36,6 +42,32 @@ impl Site {
     fn connected(self) -> Self {
         self.without("none")
     }
+
+    /// Answers the search in these effects, as if the index had found this last debit for each card.
+    fn find(&mut self, effects: Vec<Effect<HomeAction>>, last_debit: LastDebit) -> Vec<Effect<HomeAction>> {
+        let search = effects.into_iter().find_map(|effect| match effect {
+            Effect::Act(HomeAction::Search(number, legs)) => Some((number, legs)),
+            _ => None,
+        });
+        let (number, mut legs) = search.expect("the order needs a search");
+        for card in &mut legs[0].debit_search.as_mut().unwrap().cards {
+            card.last_debit = last_debit;
+        }
+        self.home.end_search(number, Some(legs))
+    }
+
+    fn sale_to(&mut self, payer: &str, payee: &str, amount: u64) -> Leg {
+        let mut sale = self.sale(payer, amount);
+        sale.payment.request.to = account(payee);
+        sale
+    }
+}
+
+fn obstacle(effects: &[Effect<HomeAction>]) -> Option<Obstacle> {
+    effects.iter().find_map(|effect| match effect {
+        Effect::Act(HomeAction::Reply(_, answers)) => answers.split()?.obstacle,
+        _ => None,
+    })
 }
 
 #[test]
@@ -140,7 +172,8 @@ fn a15_a_plain_transfer_overdraws_if_its_client_may_borrow() {
 fn a15_a_repeated_payment_overdraws_unless_it_was_a_refill() {
     for (is_refill, outcome) in [(false, "approved"), (true, "insufficient_funds")] {
         let mut site = site().connected();
-        let mut payment = site.sale(EMPTY, 5);
+        // Neither the payer nor the payee would qualify for a new order.
+        let mut payment = site.sale_to(IDLE, "cash@A", 5);
         payment.manner.is_alone = false;
 
         let lost = Order::Legs { legs: vec![payment], together: false };
@@ -188,4 +221,97 @@ fn a15_a_debt_is_uncovered_only_beyond_the_overdraft_or_on_a_frozen_card() {
     assert!(site.set(EMPTY, AccountState::Open));
     site.home.set_overdrafts(vec!["card-*@*=6".parse().unwrap()]);
     assert_eq!(figures(&site), [19, 0, 7]);
+}
+
+#[test]
+fn a16_neither_a_payment_nor_a_hold_overdraws_for_cash_or_for_another_card() {
+    for (payee, until_ms) in [("cash@A", None), (IDLE, None), ("cash@A", Some(u64::MAX)), (IDLE, Some(u64::MAX))] {
+        let mut site = site();
+        site.home.set_advance_also(AdvanceAlso { holds: true, packs: false });
+        let mut sale = site.sale_to("card-1@A", payee, 3);
+        sale.payment.details.until_ms = until_ms;
+        assert_eq!(obstacle(&site.submit(&[sale])), Some(Obstacle::NotAPurchase), "{payee}");
+    }
+}
+
+#[test]
+fn a16_the_node_says_if_its_overdrafts_include_sales() {
+    let mut site = site();
+    for (settings, faults) in [("*@*=10", vec![OverdraftFault::IncludesSales]), ("sales@*=0,*@*=10", vec![])] {
+        site.home.set_overdrafts(settings.split(',').map(|text| text.parse().unwrap()).collect());
+        assert_eq!(site.home.overdraft_faults().map(|(_, fault)| fault).collect::<Vec<_>>(), faults);
+    }
+}
+
+#[test]
+fn a16_an_empty_card_borrows_only_if_the_index_finds_a_purchase_and_a_retry_keeps_its_answer() {
+    for (last_debit, outcome, cause) in [
+        (LastDebit::PaidTo(account("shop@A")), "approved", None),
+        (LastDebit::PaidTo(account("cash@A")), "cut_off", Some(Obstacle::EmptyAccount)),
+        (LastDebit::NoPayment, "cut_off", Some(Obstacle::EmptyAccount)),
+        (LastDebit::Unknown, "cut_off", Some(Obstacle::HistoryUnknown)),
+    ] {
+        let mut site = site();
+        let sale = [site.sale(IDLE, 5)];
+        let search = site.submit(&sale);
+        let effects = site.find(search, last_debit);
+        assert_eq!((outcomes(&effects), obstacle(&effects)), (vec![outcome.to_owned()], cause));
+
+        let retry = site.submit(&sale);
+        assert_eq!((outcomes(&retry), obstacle(&retry).is_some()), (outcomes(&effects), cause.is_some()));
+    }
+}
+
+#[test]
+fn a16_a_search_follows_the_collection_and_needs_no_second_one() {
+    for (last_debit, outcome) in
+        [(LastDebit::PaidTo(account("shop@A")), "approved"), (LastDebit::NoPayment, "insufficient_funds")]
+    {
+        let mut site = site().connected();
+        let sale = site.sale(IDLE, 5);
+        drop(site.submit(&[sale]));
+        let search = site.collect_from_all();
+        assert_eq!(outcomes(&site.find(search, last_debit)), [outcome]);
+    }
+}
+
+#[test]
+fn a16_the_log_shows_a_pay_out_and_an_earlier_payer_borrows_instead() {
+    let mut site = site();
+    site.pay("card-1@A", "cash@A", 1, Details::default());
+    let sale = site.sale("card-1@A", 5);
+    assert_eq!(obstacle(&site.submit(&[sale])), Some(Obstacle::EmptyAccount));
+
+    let mut sale = site.sale(EMPTY, 5);
+    sale.others = vec![described(Request { from: account("card-1@A"), ..sale.payment.request }, Details::default())];
+    assert!(site.approves(&sale));
+    assert_eq!([EMPTY, "card-1@A"].map(|payer| site.owed(payer)), [5, 0]);
+}
+
+#[test]
+fn a16_a_card_whose_money_is_held_is_not_empty() {
+    let mut site = site();
+    site.pay("card-1@A", "shop@A", 1, Details::default().held_until(u64::MAX));
+    assert!(site.sells("card-1@A", 5));
+}
+
+#[test]
+fn a15_among_many_debts_a_page_has_the_sum_of_the_last_survey() {
+    let names: Vec<_> = (0..=survey::JUDGED_AT_ONCE).map(|number| format!("card-{number}@A")).collect();
+    let accounts: Vec<_> = names.iter().map(|name| (name.as_str(), 1)).chain([("lender@A", 5_000)]).collect();
+    let mut site = Site::of(&genesis_with(&accounts), crate::ledger::LEVEL_WITH_ADVANCES, HomeLimits::default());
+    site.home.set_floats(vec![Float::new(account("lender@A"), Amount::new(20))]);
+    site.home.set_overdrafts(vec!["card-*@*=10".parse().unwrap()]);
+    assert!(names.iter().all(|name| site.sells(name, 4)));
+
+    let outside_overdrafts = |site: &Site| {
+        let page = site.home.debts_page(account("lender@A"), None, 1).unwrap();
+        page.owed.saturating_sub(page.overdrawn).units()
+    };
+    assert!(site.set("card-7@A", AccountState::Frozen));
+    assert_eq!(outside_overdrafts(&site), 0, "a page judges only its rows");
+
+    assert_eq!([site.home.survey_debts(), site.home.survey_debts()], [false, true]);
+    assert!(site.sells("card-8@A", 2));
+    assert_eq!(outside_overdrafts(&site), 3);
 }

@@ -9,11 +9,11 @@
 use std::collections::BTreeSet;
 
 use super::{DividedOrder, Plan, PlannedLeg};
-use crate::ledger::node::home::advances::{Funding, LocalFunds};
+use crate::ledger::node::home::advances::{Funding, LocalFunds, OverdraftVerdict};
 use crate::ledger::node::home::paying::AdmittedOrder;
 use crate::ledger::node::home::paying::bill::{Bill, Division, ZeroTransfers, divide};
 use crate::ledger::node::home::paying::rules::Judge;
-use crate::ledger::{Leg, Split};
+use crate::ledger::{Leg, Obstacle, Split};
 use crate::types::{AccountId, Amount, NodeId, sum};
 
 impl Judge<'_> {
@@ -77,11 +77,28 @@ impl Judge<'_> {
     }
 
     /// Lends what the payers of an order lack at this site out of an overdraft (A15).
-    pub(super) fn overdraw(&self, divided: &DividedOrder<'_>) -> Option<Funding> {
+    pub(super) fn overdraw(&self, divided: &DividedOrder<'_>) -> OverdraftVerdict {
         if divided.missing.is_some() {
-            return None;
+            return OverdraftVerdict::Denied(None);
         }
         self.lend_overdraft(&divided.bills, &divided.here, |_| Amount::ZERO)
+    }
+
+    /// Returns why a leg that was refused for lack of funds got no overdraft, although its limits would allow one.
+    pub(in crate::ledger::node::home::paying) fn obstacle_to_overdraft(&self, leg: &Leg) -> Option<Obstacle> {
+        if leg.payers().all(|payer| self.floats.overdraft_of(self.local, payer.request.from).is_none()) {
+            return None;
+        }
+
+        let order = AdmittedOrder::new(std::slice::from_ref(leg));
+        let divided = self.divide_order(self.make_bills(&order).ok()?, None);
+        match self.overdraw(&divided) {
+            _ if divided.can_pay() => None,
+            OverdraftVerdict::Granted(_) => None,
+            // A retry gets its refusal without a search.
+            OverdraftVerdict::NeedsLastDebits => Some(Obstacle::EmptyAccount),
+            OverdraftVerdict::Denied(obstacle) => obstacle,
+        }
     }
 
     /// Lends the amount that the `short` division of an order lacks. `repaid` returns how much of its debts at this
@@ -90,12 +107,12 @@ impl Judge<'_> {
         &self,
         bills: &[Bill<'_>],
         short: &Division,
-        repaid: impl FnOnce(AccountId) -> Amount,
-    ) -> Option<Funding> {
+        repaid: impl Fn(AccountId) -> Amount,
+    ) -> OverdraftVerdict {
         // A lost refill is repeated as a payment of a fixed amount, but refills never overdraw (R19).
-        let request = bills.first()?.leg.payment.request;
+        let request = bills[0].leg.payment.request;
         if self.ids.repetitions.is_refill(request.from, request.id) {
-            return None;
+            return OverdraftVerdict::Denied(None);
         }
 
         let is_repeated = self.ids.repetitions.repeated_ms(request.from, request.id).is_some();
@@ -112,7 +129,7 @@ impl Judge<'_> {
         // An overdraft only replaces a refusal, so it must not delay an order that funds at silent sites would back.
         let repaid = |payer| self.funds_after_fetching(bills, payer, silent).repaid;
         let is_backed = || self.lend_now(bills).is_some_and(|funding| funding.division.short.is_none());
-        self.lend_overdraft(bills, division, repaid).is_some() && !(bills[0].leg.manner.is_alone && is_backed())
+        !self.lend_overdraft(bills, division, repaid).is_denied() && !(bills[0].leg.manner.is_alone && is_backed())
     }
 
     /// Lends what the payers of an order will lack when all sites but the `silent` ones have sent their funds.

@@ -8,7 +8,8 @@ use std::collections::BTreeSet;
 
 use super::{Attempt, DividedOrder, Waited};
 use crate::ledger::Split;
-use crate::ledger::node::home::advances::Funding;
+use crate::ledger::last_debit::DebitSearch;
+use crate::ledger::node::home::advances::{Funding, OverdraftVerdict, empty_card};
 use crate::ledger::node::home::paying::bill::{Division, Need, divide};
 use crate::ledger::node::home::paying::patience::Stage;
 use crate::ledger::node::home::paying::rules::Judge;
@@ -94,8 +95,14 @@ impl Judge<'_> {
 
         // The overdraft comes last, because only the wait shows the funds and the debts at other sites (A15).
         match self.overdraw(divided) {
-            Some(Funding { division, advances }) => self.plan(divided, &division, advances, shortage.silent),
-            None => self.refuse(&shortage),
+            OverdraftVerdict::Granted(Funding { division, advances }) => {
+                self.plan(divided, &division, advances, shortage.silent)
+            }
+            OverdraftVerdict::NeedsLastDebits => {
+                let cards = divided.payers().filter_map(|payer| empty_card(self.local, payer)).collect();
+                Attempt::NeedsLastDebits(DebitSearch { cards, ended_wait: waited.ended() }.into())
+            }
+            OverdraftVerdict::Denied(_) => self.refuse(&shortage),
         }
     }
 

@@ -32,7 +32,9 @@ fn decision(till: &Till, mut leg: Leg, stage: Stage, collection: Collection) -> 
             None => format!("pays {}", plan.legs[0].entries[0].request.amount),
         },
         Attempt::Refused { grounds, .. } => grounds.refusal().code().to_owned(),
-        Attempt::Passes(_) | Attempt::NotNow(_) | Attempt::NeedsSearch => panic!("the order lacks no money"),
+        Attempt::Passes(_) | Attempt::NotNow(_) | Attempt::NeedsSearch | Attempt::NeedsLastDebits(_) => {
+            panic!("the order lacks no money")
+        }
     }
 }
 

@@ -72,6 +72,48 @@ fn p8_only_valid_credits_back_a_loan_and_only_once() {
     });
 }
 
+/// Lets Ann, who has 50 at A, pay there with an overdraft of 10.
+fn overdraw_at_a(sites: &mut Sites, price: u64) {
+    let home = at(sites, "A", NOON);
+    home.set_floats(vec!["pool@A=20".parse::<Float>().unwrap()]);
+    home.set_overdrafts(vec!["packs-*@*=10".parse().unwrap()]);
+
+    let mut leg = Leg::from(request(4, [ANN, "pool@B"], price, Details::default()));
+    leg.allowance.may_borrow = true;
+    drop(home.submit_legs([ticket(0)], &[leg], false));
+    assert_eq!(outcomes(&home.collection_done(u64::MAX - 1, Some(&BTreeSet::new()))), ["approved"]);
+    settle(sites, &NODES);
+}
+
+#[test]
+fn a15_the_next_pack_repays_an_overdraft_and_only_its_rest_is_swept() {
+    run_with_packs(|sites| {
+        overdraw_at_a(sites, 58);
+        assert_eq!((has_and_owes(sites, ANN), packs_at(sites, "A")), ((0, 8), vec![]));
+
+        transfer(sites, LATER, 5, ["pool@A", ANN], 30);
+        settle(sites, &NODES);
+        work(sites, FIRST + GRACE);
+        assert_eq!((has_and_owes(sites, ANN), packs_at(sites, "A")), ((22, 0), vec![(SECOND, 22)]));
+
+        work(sites, SECOND + GRACE);
+        assert_eq!(swept(sites), 22);
+    });
+}
+
+#[test]
+fn e8_an_overdraft_is_not_reported_when_the_date_of_a_spent_pack_passes() {
+    for (setting, reported) in [("packs-*@*=10", 0), ("packs-*@*=7", 1)] {
+        run_with_packs(|sites| {
+            overdraw_at_a(sites, 58);
+            let home = at(sites, "A", FIRST + GRACE);
+            home.set_overdrafts(vec![setting.parse().unwrap()]);
+            drop(home.pass_deadlines());
+            assert_eq!(home.due_work().mistimed.len(), reported, "{setting}");
+        });
+    }
+}
+
 fn freeze(sites: &mut Sites, name: &str) {
     assert_eq!(send(at(sites, "A", LATER), order(90, name, Some(AccountState::Frozen))), "approved");
     settle(sites, &NODES);
