@@ -249,8 +249,8 @@ impl World {
     }
 
     /// Sets an overdraft at all nodes, for their present processes and all later ones.
-    pub fn set_overdrafts(&mut self, setting: &str) {
-        self.overdrafts = vec![setting.parse().unwrap()];
+    pub fn set_overdrafts(&mut self, settings: &str) {
+        self.overdrafts = settings.split(',').map(|setting| setting.parse().unwrap()).collect();
         for running in self.running.values() {
             running.access.node.use_overdrafts(self.overdrafts.clone());
         }

@@ -1,8 +1,9 @@
-//! Cards with an overdraft pay at random sites (A15). While all sites respond, they are served as by a single site.
-//! Under all faults, the floats keep their limits, and get their money back.
+//! Cards and pack accounts with an overdraft pay at random sites (A15). While all sites respond, they are served as by
+//! a single site. Under all faults, the floats keep their limits, and get their money back.
 
 use paxos_banking::client::OrderResult;
-use paxos_banking::types::AccountList;
+use paxos_banking::ledger::Obstacle;
+use paxos_banking::types::{AccountList, TransferId};
 
 use super::scenes::sale;
 use super::*;
@@ -21,11 +22,17 @@ struct Cardholder {
     /// Her lost cards, and then her present one.
     cards: Vec<AccountId>,
     balance: i64,
+    /// True if her last debit was a purchase.
+    has_bought_last: bool,
 }
 
 impl Cardholder {
     fn card(&self) -> AccountId {
         *self.cards.last().unwrap()
+    }
+
+    fn has_packs(&self) -> bool {
+        self.card().name().starts_with("packs-")
     }
 
     fn funds(&self) -> u64 {
@@ -35,23 +42,55 @@ impl Cardholder {
     fn debt(&self) -> u64 {
         self.balance.min(0).unsigned_abs()
     }
+
+    fn qualifies(&self) -> bool {
+        self.balance != 0 || self.has_bought_last
+    }
+
+    fn debit(&mut self, amount: u64, is_purchase: bool) {
+        self.balance -= amount.cast_signed();
+        if amount > 0 {
+            self.has_bought_last = is_purchase;
+        }
+    }
+}
+
+/// A payment, as the model sees it.
+struct Payment {
+    payers: Vec<usize>,
+    price: u64,
+    is_up_to: bool,
+    is_purchase: bool,
+}
+
+/// Returns the payer that would borrow what a purchase lacks.
+fn borrower(holders: &[Cardholder], payers: &[usize]) -> Option<usize> {
+    let qualifies = |position: &usize| {
+        let holder = &holders[payers[*position]];
+        holder.qualifies() || holder.has_packs() && payers[..*position].iter().any(|payer| holders[*payer].qualifies())
+    };
+    (0..payers.len()).rfind(qualifies).map(|position| payers[position])
 }
 
 /// Returns the amount that a single site approves, and takes it from the payers.
-fn pay_at_one_site(holders: &mut [Cardholder], payers: &[usize], price: u64, is_up_to: bool) -> u64 {
+fn pay_at_one_site(holders: &mut [Cardholder], payment: &Payment) -> u64 {
+    let Payment { ref payers, price, is_up_to, is_purchase } = *payment;
     let funds: u64 = payers.iter().map(|payer| holders[*payer].funds()).sum();
-    let last = *payers.last().unwrap();
+    let borrower = borrower(holders, payers);
     let paid = match price.saturating_sub(funds) {
-        _ if is_up_to => price.min(funds),
-        loan if holders[last].debt() + loan <= OVERDRAFT => price,
+        _ if is_up_to || price <= funds => price.min(funds),
+        loan if is_purchase && borrower.is_some_and(|payer| holders[payer].debt() + loan <= OVERDRAFT) => price,
         _ => 0,
     };
 
     let mut left = paid;
     for payer in payers {
-        let share = if *payer == last { left } else { left.min(holders[*payer].funds()) };
-        holders[*payer].balance -= share.cast_signed();
+        let share = left.min(holders[*payer].funds());
+        holders[*payer].debit(share, is_purchase);
         left -= share;
+    }
+    if let Some(payer) = borrower {
+        holders[payer].debit(left, is_purchase);
     }
     paid
 }
@@ -74,71 +113,154 @@ impl Campus {
     async fn open(mut regions: Regions) -> Self {
         let shop = node(SHOP);
         regions.shops.0.advance_also(AdvanceAlso::default());
-        regions.shops.0.set_overdrafts(&format!("card-*@*={OVERDRAFT}"));
+        regions.shops.0.set_overdrafts(&format!("card-*@*={OVERDRAFT},packs-*@*={OVERDRAFT}"));
         let till = regions.add_shop().await;
         regions.shops.0.limit(shop, limits("*@*", 100_000, 1_000));
         regions.shops.0.set_floats(shop, vec![Float::new(at("float", shop), Amount::new(LIMIT))]);
 
-        let mut holders = Vec::new();
+        regions.open("cash", sites()[0], 0).await;
+
+        let mut campus = Self { regions, till, holders: Vec::new(), counts: Counts::default() };
         for number in 0..CARDS {
-            let home = any_home(&mut regions.dice);
-            let funds = regions.dice.below(12);
-            let card = regions.open(&format!("card-{number}"), home, funds).await;
-            holders.push(Cardholder { cards: vec![card], balance: funds.cast_signed() });
+            let holder = campus.import(&number.to_string()).await;
+            campus.holders.push(holder);
         }
-        settle_all(&regions.shops.0).await;
-        Self { regions, till, holders, counts: Counts::default() }
+        campus.await_repayments().await;
+        campus
     }
 
-    /// Sells at a random site, without waiting for the settlement of the previous sale.
-    async fn sell(&mut self, holder: usize) {
+    /// Opens a card or a pack account as an import does, which leaves stolen, blocked and expired cards empty.
+    async fn import(&mut self, number: &str) -> Cardholder {
+        let dice = &mut self.regions.dice;
+        let prefix = dice.pick(&["card", "card", "packs"]);
+        let home = any_home(dice);
+        let funds = if dice.one_in(3) { 0 } else { dice.below(12) };
+
+        let card = self.regions.open(&format!("{prefix}-{number}"), home, funds).await;
+        Cardholder { cards: vec![card], balance: funds.cast_signed(), has_bought_last: false }
+    }
+
+    /// Lets a customer pay, sometimes after another one, and often with exactly her balance.
+    fn draw_payment(&mut self, holder: usize, is_purchase: bool) -> Payment {
         let dice = &mut self.regions.dice;
         let other = (holder + 1) % CARDS;
         let can_share = self.holders[other].card().home() == self.holders[holder].card().home();
-        let payers = if can_share && dice.one_in(3) { vec![other, holder] } else { vec![holder] };
-        let cards: Vec<_> = payers.iter().map(|payer| self.holders[*payer].card()).collect();
+        let funds = self.holders[holder].funds();
+        Payment {
+            payers: if can_share && dice.one_in(2) { vec![other, holder] } else { vec![holder] },
+            price: if funds > 0 && dice.one_in(3) { funds } else { 1 + dice.below(9) },
+            is_up_to: dice.one_in(6),
+            is_purchase,
+        }
+    }
+
+    /// Pays at a random site, and returns the amount. Without a `payee`, the payment is a purchase at that site.
+    async fn pay(&mut self, payment: &Payment, payee: Option<AccountId>) -> u64 {
+        let cards: Vec<_> = payment.payers.iter().map(|payer| self.holders[*payer].card()).collect();
         let cards = AccountList::new(cards).unwrap();
-        let price = 1 + dice.below(9);
+        let dice = &mut self.regions.dice;
         let site = dice.pick(&sites());
 
-        let pay_to = |site| Order::pay(cards.clone(), AccountId::of_node(site), Amount::new(price));
+        let pay_to = |site| Order::pay(cards, payee.unwrap_or(AccountId::of_node(site)), Amount::new(payment.price));
         let (client, order) = match dice.below(6) {
             0 | 1 => (&self.till, pay_to(node(SHOP))),
             2 => (&self.regions.bank, pay_to(site)),
             3 => (&self.regions.bank, pay_to(site).at(site)),
-            _ => (&self.regions.bank, sale(cards.clone(), site, price)),
+            _ => (&self.regions.bank, pay_to(site).at(site).alone()),
         };
-        let is_up_to = dice.one_in(6);
-        let order = if is_up_to { order.up_to() } else { order };
+        let order = if payment.is_up_to { order.up_to() } else { order };
 
-        let debt = self.holders[holder].debt();
-        let expected = pay_at_one_site(&mut self.holders, &payers, price, is_up_to);
+        let state = |payer: &usize| (self.holders[*payer].balance, self.holders[*payer].has_bought_last);
+        let before: Vec<_> = payment.payers.iter().map(state).collect();
+        let expected = pay_at_one_site(&mut self.holders, payment);
         let receipt = client.send(&order).await.unwrap();
         let paid = match receipt.result() {
             OrderResult::Paid { amount } => amount.units(),
             OrderResult::Refused(_) => 0,
             other => panic!("{order:?} ends as {other:?}"),
         };
-        assert_eq!(paid, expected, "A15: a card that owes {debt} sends {order:?}, and gets {receipt:?}");
+        assert_eq!(paid, expected, "A15: payers with {before:?} send {order:?}, and get {receipt:?}");
 
-        self.counts.add_many("overdrafts", (self.holders[holder].debt() > debt).into());
         self.counts.add_many("refusals", (paid == 0).into());
+        self.counts.add_many("refused cash", (receipt.obstacle == Some(Obstacle::NotAPurchase)).into());
+        self.counts.add_many("refused empty cards", (receipt.obstacle == Some(Obstacle::EmptyAccount)).into());
+        paid
     }
 
-    async fn top_up(&mut self, holder: usize) {
+    /// Sells without waiting for the settlement of the previous sale.
+    async fn sell(&mut self, holder: usize) {
+        let Cardholder { balance, .. } = self.holders[holder];
+        let payment = self.draw_payment(holder, true);
+        self.pay(&payment, None).await;
+
+        let holder = &self.holders[holder];
+        if holder.balance < balance.min(0) {
+            self.counts.add("overdrafts");
+            self.counts.add_many("overdrafts of empty cards", (balance == 0).into());
+            self.counts.add_many("overdrafts of pack accounts", holder.has_packs().into());
+        }
+    }
+
+    /// Pays cash out, or pays another customer. The chain must have such a debit in the same order as the model.
+    async fn withdraw(&mut self, holder: usize) {
+        self.await_repayments().await;
+        let payment = self.draw_payment(holder, false);
+        let friend = (holder + 2) % CARDS;
+        if self.regions.dice.one_in(2) {
+            self.pay(&payment, Some(at("cash", sites()[0]))).await;
+        } else {
+            let paid = self.pay(&payment, Some(self.holders[friend].card())).await;
+            self.holders[friend].balance += paid.cast_signed();
+        }
+        self.await_repayments().await;
+    }
+
+    /// Returns the id and the amount of the top-up.
+    async fn top_up(&mut self, holder: usize) -> (TransferId, u64) {
         let amount = 1 + self.regions.dice.below(20);
-        self.regions.approve(load(self.holders[holder].card(), amount).settled()).await;
+        let id = self.regions.bank.new_id();
+        self.regions.approve(load(self.holders[holder].card(), amount).id(id).settled()).await;
         self.counts.add_many("top-ups of debtors", (self.holders[holder].debt() > 0).into());
         self.holders[holder].balance += amount.cast_signed();
+        self.await_repayments().await;
+        (id, amount)
+    }
+
+    /// Tops up, and takes back what the debts have left of that.
+    async fn void(&mut self, holder: usize) {
+        let (id, amount) = self.top_up(holder).await;
+        let card = self.holders[holder].card();
+        let left = amount.min(self.holders[holder].funds());
+        if left == 0 {
+            return;
+        }
+
+        self.regions.approve(Order::refund(id, card, at("pool", card.home()), Amount::new(left)).settled()).await;
+        self.holders[holder].debit(left, false);
+        self.counts.add("voids");
         self.await_repayments().await;
     }
 
     async fn replace(&mut self, holder: usize, step: usize) {
         let home = any_home(&mut self.regions.dice);
-        let new = self.regions.open(&format!("card-new-{step}"), home, 0).await;
+        let prefix = if self.holders[holder].has_packs() { "packs" } else { "card" };
+        let new = self.regions.open(&format!("{prefix}-new-{step}"), home, 0).await;
         self.regions.change(Order::replace(self.holders[holder].card(), new)).await;
         self.counts.add_many("replaced debtors", (self.holders[holder].debt() > 0).into());
         self.holders[holder].cards.push(new);
+        self.await_repayments().await;
+    }
+
+    /// Lets all packs expire. Their sweeps must take the customers' credits, and leave their debts as they are.
+    async fn expire_packs(&mut self) {
+        self.await_repayments().await;
+        skip_time(3 * DAY_MS);
+        await_sweeps(&self.regions.shops.0).await;
+
+        for holder in self.holders.iter_mut().filter(|holder| holder.has_packs()) {
+            self.counts.add_many("sweeps", (holder.funds() > 0).into());
+            holder.debit(holder.funds(), false);
+        }
         self.await_repayments().await;
     }
 
@@ -189,14 +311,25 @@ async fn pay_one_after_another(regions: Regions) -> Counts {
     let mut campus = Campus::open(regions).await;
     for step in 0..STEPS {
         let holder = campus.regions.dice.pick(&Vec::from_iter(0..CARDS));
-        match campus.regions.dice.below(20) {
-            0..4 => campus.top_up(holder).await,
-            4 => campus.replace(holder, step).await,
-            5 => campus.freeze_and_reopen(holder).await,
-            _ => campus.sell(holder).await,
+        match campus.regions.dice.below(40) {
+            0..5 => _ = campus.top_up(holder).await,
+            5..9 => campus.replace(holder, step).await,
+            9 => campus.freeze_and_reopen(holder).await,
+            10..14 => campus.withdraw(holder).await,
+            14..17 => campus.void(holder).await,
+            17 | 18 => {
+                campus.holders[holder] = campus.import(&format!("imported-{step}")).await;
+                campus.await_repayments().await;
+            }
+            19 => campus.expire_packs().await,
+            _ => {}
         }
+        campus.sell(holder).await;
     }
     campus.await_repayments().await;
+
+    // No loan may have become a pack, or have made one last longer (P8).
+    audit::check(&campus.regions.shops.0.record.borrow().chain, &campus.regions.heights, true);
     campus.counts
 }
 
@@ -204,7 +337,19 @@ async fn pay_one_after_another(regions: Regions) -> Counts {
 #[cfg_attr(debug_assertions, ignore = "slow; tests/all.sh runs all tests")]
 fn overdrafts_are_granted_as_by_one_site() {
     let run = |seed| simulate(with_regions(seed, roomy_plan(seed), pay_one_after_another));
-    let cases = ["overdrafts", "refusals", "top-ups of debtors", "replaced debtors", "frozen debtors"];
+    let cases = [
+        "overdrafts",
+        "overdrafts of empty cards",
+        "overdrafts of pack accounts",
+        "refusals",
+        "refused cash",
+        "refused empty cards",
+        "top-ups of debtors",
+        "replaced debtors",
+        "frozen debtors",
+        "voids",
+        "sweeps",
+    ];
     campaign_with(&cases, "overdrafts_are_granted", Seeds::choose(100).divided_by(5), run);
 }
 
