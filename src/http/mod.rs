@@ -44,7 +44,7 @@ use self::reading::{accounts, chain, cut_off, debts, journal, lists, report, sta
 use self::requests::{answer, body, guard, waiting};
 use self::server::Server;
 pub(crate) use self::server::default_threads;
-use self::server::roll_call::{RollCalls, Roster};
+use self::server::roll_call::RollCalls;
 use self::streams::events;
 use crate::actors::shared::steady::SteadyClock;
 use crate::client::OwnNode;
@@ -97,11 +97,11 @@ impl Http {
 
         let watched = front.monitor.clone();
         let own_node: OwnNode = Arc::new(move |node, shortcut| Box::pin(watched().take_shortcut(node, shortcut)));
-        let (roster, roll_calls) = Roster::open();
+        let (roll_calls, call_requests) = RollCalls::open();
         let application =
             Application::new(front, own_node, roll_calls, SteadyClock::of_this_machine(), Entropy::from_os());
 
-        let server = Server::start(listeners, tls, threads, roster, move || application.into_app())?;
+        let server = Server::start(listeners, tls, threads, call_requests, move || application.into_app())?;
         Ok(Self { server, address })
     }
 

@@ -4,14 +4,13 @@
 //! closed its sending side without `close_notify`, so the client's payment would be made, and not answered. It also hides
 //! the connections that wait for a busy thread, which a [roll call](roll_call) must see.
 
+mod acceptor;
 mod connection;
 pub(super) mod roll_call;
 
-use std::io::{self, ErrorKind};
+use std::io;
 use std::num::NonZeroUsize;
-use std::pin::pin;
 use std::rc::Rc;
-use std::sync::Arc;
 use std::time::Duration;
 
 use actix_http::HttpService;
@@ -20,20 +19,14 @@ use actix_tls::accept::rustls_0_23::Acceptor as TlsAcceptor;
 use actix_web::App;
 use actix_web::body::MessageBody;
 use actix_web::dev::{AppConfig, ServiceRequest, ServiceResponse};
-use futures_util::future::select_all;
 use rustls::ServerConfig;
-use socket2::SockRef;
-use tokio::net::{TcpListener, TcpStream};
-use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot, watch};
-use tokio::time::timeout;
-use tracing::debug;
+use tokio::sync::{mpsc, oneshot, watch};
 
+use self::acceptor::Acceptor;
 use self::connection::{HttpConnection, NewConnection};
-use self::roll_call::{CalledSocket, Roster};
+use self::roll_call::{CallRequests, CalledSocket, Roster};
 use super::requests::unread_body::KeptBody;
-use super::{HEAD_WITHIN, QUIET_MAX, SHUTDOWN_WITHIN, connections};
-use crate::actors::shared::accept::{LogLimiter, accept};
-use crate::platform::process::files_max;
+use super::{HEAD_WITHIN, QUIET_MAX};
 
 /// Time limit for a client to take the last bytes of a connection that the server closes.
 const CLOSED_WITHIN: Duration = Duration::from_secs(1);
@@ -61,7 +54,7 @@ impl Server {
         listeners: Vec<std::net::TcpListener>,
         mut tls: Option<ServerConfig>,
         threads: usize,
-        roster: Roster,
+        call_requests: CallRequests,
         app: impl FnOnce() -> App<Routes> + Clone + Send + 'static,
     ) -> io::Result<Self>
     where
@@ -89,10 +82,11 @@ impl Server {
             queues.push(queue);
         }
 
+        let roster = Roster::default();
         let (stop, stop_requested) = oneshot::channel();
         let (is_running, stopped) = oneshot::channel();
         spawn_thread("http-accept".to_owned(), move || async move {
-            Acceptor::new(listeners, queues, roster).run(stop_requested, stopping).await;
+            Acceptor::new(listeners, queues, roster, call_requests).run(stop_requested, stopping).await;
             drop(is_running);
         })?;
         Ok(Self { stop, stopped })
@@ -159,101 +153,6 @@ async fn serve<Routes, Body>(
         let tls = tls.clone();
         actix_rt::spawn(async move { connection.serve(tls.as_deref(), &*http).await });
     }
-}
-
-/// Accepts connections, and holds the roll calls.
-struct Acceptor {
-    listeners: Vec<(TcpListener, LogLimiter)>,
-    /// The queue of each serving thread. The first one gets the next connection.
-    queues: Vec<mpsc::UnboundedSender<NewConnection>>,
-    roster: Roster,
-    /// Permits for the connections that the process may have.
-    slots: Arc<Semaphore>,
-    slots_len: usize,
-}
-
-impl Acceptor {
-    fn new(
-        listeners: Vec<std::net::TcpListener>,
-        queues: Vec<mpsc::UnboundedSender<NewConnection>>,
-        roster: Roster,
-    ) -> Self {
-        let register = |listener| TcpListener::from_std(listener).expect("a new event loop has room for a socket");
-        let listeners = listeners.into_iter().map(|listener| (register(listener), LogLimiter::default())).collect();
-        let slots_len = connections(files_max());
-        Self { listeners, queues, roster, slots: Arc::new(Semaphore::new(slots_len)), slots_len }
-    }
-
-    /// Runs until the server has stopped. All serving threads end only then, because a request can depend on a task of
-    /// another thread.
-    async fn run(mut self, stop_requested: oneshot::Receiver<bool>, stopping: watch::Sender<bool>) {
-        let is_graceful = self.run_until(stop_requested).await.unwrap_or(false);
-        self.listeners.clear();
-
-        if is_graceful {
-            stopping.send_replace(true);
-            let all_closed = self.slots.clone().acquire_many_owned(self.slots_len.try_into().unwrap_or(u32::MAX));
-            drop(self.run_until(timeout(SHUTDOWN_WITHIN, all_closed)).await);
-        }
-    }
-
-    async fn run_until<T>(&mut self, end: impl Future<Output = T>) -> T {
-        let mut end = pin!(end);
-        loop {
-            let is_listening = !self.listeners.is_empty();
-            tokio::select! {
-                biased;
-                output = &mut end => return output,
-                Some(call) = self.roster.next_call() => {
-                    self.accept_backlog();
-                    self.roster.hold(call);
-                }
-                (socket, slot) = next_connection(&mut self.listeners, &self.slots), if is_listening => {
-                    self.deal(socket.into_std(), slot);
-                }
-            }
-        }
-    }
-
-    /// Accepts the connections that are waiting now, whether or not the event loop has reported them.
-    fn accept_backlog(&mut self) {
-        for listener in 0..self.listeners.len() {
-            for _ in 0..self.slots.available_permits() {
-                let Ok(slot) = self.slots.clone().try_acquire_owned() else { break };
-                let accepted = SockRef::from(&self.listeners[listener].0).accept();
-                match accepted {
-                    Ok((socket, _)) => self.deal(socket.set_nonblocking(true).map(|()| socket.into()), slot),
-                    Err(error) if error.kind() == ErrorKind::ConnectionAborted => {}
-                    Err(_) => break,
-                }
-            }
-        }
-    }
-
-    /// Adds a connection to the roster, and passes it to the next thread.
-    fn deal(&mut self, socket: io::Result<std::net::TcpStream>, slot: OwnedSemaphorePermit) {
-        match socket.and_then(|socket| Ok((self.roster.add(&socket)?, socket))) {
-            Ok((attendance, socket)) => {
-                drop(self.queues[0].send(NewConnection { socket, attendance, slot }));
-                self.queues.rotate_left(1);
-            }
-            Err(error) => debug!(%error, "a new HTTP connection is closed"),
-        }
-    }
-}
-
-/// Waits for a free slot, and then for a connection.
-async fn next_connection(
-    listeners: &mut [(TcpListener, LogLimiter)],
-    slots: &Arc<Semaphore>,
-) -> (TcpStream, OwnedSemaphorePermit) {
-    let slot = slots.clone().acquire_owned().await.expect("the semaphore is never closed");
-
-    // The listeners take turns, so that a busy one does not get all slots.
-    listeners.rotate_left(1);
-    let accepts = listeners.iter_mut().map(|(listener, lines)| Box::pin(accept(listener, "client of HTTP", lines)));
-    let ((socket, _), ..) = select_all(accepts).await;
-    (socket, slot)
 }
 
 #[cfg(test)]

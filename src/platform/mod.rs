@@ -6,7 +6,7 @@
 //! - `permissions`: who may access a file
 //! - `files`: identity, syncs, locks and free space
 //! - `process`: the clock, limits and environment of this process
-//! - `sockets`: rules for addresses, and sockets that have a path
+//! - `sockets`: rules for listeners, and sockets that have a path
 //! - `children`, `signals`, `streams`, `users`: other programs, Ctrl-C, stdout, and other users, for the command line
 
 #[cfg(unix)]

@@ -10,10 +10,11 @@ use tokio::time::{Instant, sleep};
 use tracing::debug;
 
 use super::lasting::LastingWarning;
+use crate::platform::sockets::is_pending_network_error;
 use crate::wire::access::identity::Fingerprint;
 
 /// Pause after the system could not accept a connection, because it lacks a resource.
-const ACCEPT_RETRY_DELAY: Duration = Duration::from_secs(1);
+pub(crate) const ACCEPT_RETRY_DELAY: Duration = Duration::from_secs(1);
 
 /// A new connection of a client. If a voter has forwarded it, the second field says who the client is.
 #[derive(ActixMessage)]
@@ -29,39 +30,49 @@ pub(crate) struct ForwardedClient {
 
 /// Accepts the next connection. Log lines say `whose` connections these are: of clients or of peers.
 pub(crate) async fn accept(listener: &TcpListener, whose: &str, lines: &mut LogLimiter) -> (TcpStream, SocketAddr) {
-    let mut warning = LastingWarning::default();
-    let mut may_warn = false;
+    let mut warning = AcceptWarning::default();
     loop {
         match listener.accept().await {
             Ok(accepted) => {
-                warning.clear(format_args!("a {whose} can connect again"));
+                warning.clear(whose);
                 return accepted;
             }
             Err(error) if is_connection_error(&error) => debug!(%error, "the connection of a {whose} is gone already"),
             Err(error) => {
-                // Callers can make the problem come and go, so the limiter counts how often it begins.
-                may_warn = may_warn || lines.admit().is_some();
-                if may_warn {
-                    warning.raise(format_args!("cannot accept a connection from a {whose}: {error}; retrying"));
-                }
+                warning.raise(whose, &error, lines);
                 sleep(ACCEPT_RETRY_DELAY).await;
             }
         }
     }
 }
 
-/// Returns true if the error is about a single connection that has ended already, as Linux reports it.
-fn is_connection_error(error: &io::Error) -> bool {
-    matches!(
-        error.kind(),
-        ErrorKind::ConnectionAborted
-            | ErrorKind::ConnectionRefused
-            | ErrorKind::ConnectionReset
-            | ErrorKind::HostUnreachable
-            | ErrorKind::NetworkDown
-            | ErrorKind::NetworkUnreachable
-            | ErrorKind::TimedOut
-    )
+/// The log lines at the start and at the end of a period in which a listener cannot accept.
+#[derive(Default)]
+pub(crate) struct AcceptWarning {
+    warning: LastingWarning,
+    may_warn: bool,
+}
+
+impl AcceptWarning {
+    pub(crate) fn raise(&mut self, whose: &str, error: &io::Error, lines: &mut LogLimiter) {
+        // Callers can make the problem come and go, so the limiter counts how often it begins.
+        self.may_warn = self.may_warn || lines.admit().is_some();
+        if self.may_warn {
+            self.warning.raise(format_args!("cannot accept a connection from a {whose}: {error}; retrying"));
+        }
+    }
+
+    pub(crate) fn clear(mut self, whose: &str) {
+        self.warning.clear(format_args!("a {whose} can connect again"));
+    }
+}
+
+/// Returns true if the error concerns at most a single connection, so that `accept` should be repeated at once.
+pub(crate) fn is_connection_error(error: &io::Error) -> bool {
+    use ErrorKind::{ConnectionAborted, ConnectionRefused, ConnectionReset, Interrupted, TimedOut};
+
+    matches!(error.kind(), ConnectionAborted | ConnectionRefused | ConnectionReset | Interrupted | TimedOut)
+        || is_pending_network_error(error)
 }
 
 /// Log lines that may follow each other without a pause.
@@ -128,5 +139,8 @@ mod tests {
         // EMFILE, and Linux's error for a connection that was reset before it was accepted.
         assert!(!is_connection_error(&io::Error::from_raw_os_error(24)));
         assert!(is_connection_error(&ErrorKind::ConnectionAborted.into()));
+
+        #[cfg(target_os = "linux")]
+        assert!(is_connection_error(&nix::errno::Errno::EPROTO.into()));
     }
 }

@@ -31,11 +31,17 @@ use tokio::time::{Instant, timeout_at};
 
 use crate::client::locked;
 
-/// Asks for roll calls. The default is for a server without sockets, which has read every request that has arrived.
+/// Asks for roll calls. With the default, which serves tests of the queue, each call ends at once.
 #[derive(Default)]
 pub(in crate::http) struct RollCalls(Option<mpsc::UnboundedSender<oneshot::Sender<()>>>);
 
 impl RollCalls {
+    /// Returns both ends of a new channel for roll calls.
+    pub(in crate::http) fn open() -> (Self, CallRequests) {
+        let (sender, requests) = mpsc::unbounded_channel();
+        (Self(Some(sender)), CallRequests(requests))
+    }
+
     /// Returns true when a roll call has ended that began after now, or false at the deadline.
     pub(in crate::http) async fn hold(&self, deadline: Instant) -> bool {
         let Some(requests) = &self.0 else { return true };
@@ -45,9 +51,28 @@ impl RollCalls {
     }
 }
 
+/// The requests for roll calls, which the server receives.
+pub(in crate::http) struct CallRequests(mpsc::UnboundedReceiver<oneshot::Sender<()>>);
+
+impl CallRequests {
+    /// Returns one call for all requests that are waiting. Dropping the call ends it.
+    pub(in crate::http) async fn next(&mut self) -> Option<RollCall> {
+        let mut waiters = Vec::new();
+        let count = self.0.recv_many(&mut waiters, usize::MAX).await;
+        (count > 0).then_some(RollCall { waiters })
+    }
+}
+
 /// A roll call, which the connections that are behind share. The call ends when the last of them drops it.
-pub(super) struct RollCall {
+pub(in crate::http) struct RollCall {
     waiters: Vec<oneshot::Sender<()>>,
+}
+
+impl RollCall {
+    /// Returns true unless all requests of this call have timed out.
+    pub(super) fn is_awaited(&self) -> bool {
+        !self.waiters.iter().all(oneshot::Sender::is_closed)
+    }
 }
 
 impl Drop for RollCall {
@@ -58,19 +83,13 @@ impl Drop for RollCall {
     }
 }
 
-/// All connections of a server, and the requests for roll calls.
-pub(in crate::http) struct Roster {
+/// All connections of a server.
+#[derive(Default)]
+pub(super) struct Roster {
     connections: Vec<Weak<Attendance>>,
-    requests: mpsc::UnboundedReceiver<oneshot::Sender<()>>,
 }
 
 impl Roster {
-    /// Returns an empty roster, and the handle that asks for its roll calls.
-    pub(in crate::http) fn open() -> (Self, RollCalls) {
-        let (sender, requests) = mpsc::unbounded_channel();
-        (Self { connections: Vec::new(), requests }, RollCalls(Some(sender)))
-    }
-
     /// Adds a connection for as long as the result lives. Its socket must be non-blocking.
     pub(super) fn add(&mut self, socket: &std::net::TcpStream) -> io::Result<Arc<Attendance>> {
         let socket = Arc::new(SockRef::from(socket).try_clone()?);
@@ -80,13 +99,6 @@ impl Roster {
         self.connections.retain(|connection| connection.strong_count() > 0);
         self.connections.push(Arc::downgrade(&attendance));
         Ok(attendance)
-    }
-
-    /// Returns one call for all requests that are waiting. The caller must [hold](Self::hold) it.
-    pub(super) async fn next_call(&mut self) -> Option<RollCall> {
-        let mut waiters = Vec::new();
-        let count = self.requests.recv_many(&mut waiters, usize::MAX).await;
-        (count > 0).then_some(RollCall { waiters })
     }
 
     /// Passes a call to the connections that are behind.
@@ -124,7 +136,7 @@ impl Attendance {
         let mut task = locked(&self.task);
         if has_input || task.is_reading {
             // A thread that hangs must not collect the calls that have timed out.
-            task.calls.retain(|earlier| !earlier.waiters.iter().all(oneshot::Sender::is_closed));
+            task.calls.retain(|earlier| earlier.is_awaited());
             task.calls.push(call.clone());
             task.waker.wake_by_ref();
         }
@@ -282,7 +294,7 @@ mod tests {
         // The task reads single bytes, so it exhausts its cooperative budget several times.
         const LEN: usize = 1_000;
         for pauses_after in [1, 7, 128, LEN, usize::MAX] {
-            let (mut roster, _) = Roster::open();
+            let mut roster = Roster::default();
             let (socket, _client) = connection_with_input(LEN);
             let attendance = roster.add(&socket).unwrap();
             let mut calls = vec![begin_call(&roster)];
@@ -316,7 +328,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_call_ends_with_its_connection_and_fails_without_a_server() {
-        let (mut roster, roll_calls) = Roster::open();
+        let mut roster = Roster::default();
         let (socket, _client) = connection_with_input(1);
         let attendance = roster.add(&socket).unwrap();
         let mut call = begin_call(&roster);
@@ -324,7 +336,7 @@ mod tests {
         drop(attendance);
         assert!(call.try_recv().is_ok());
 
-        drop(roster);
+        let (roll_calls, _) = RollCalls::open();
         assert!(!roll_calls.hold(Instant::now() + std::time::Duration::from_secs(60)).await);
     }
 }
