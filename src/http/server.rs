@@ -5,6 +5,7 @@
 //! the connections that wait for a busy thread, which a [roll call](roll_call) must see.
 
 mod acceptor;
+mod closing;
 mod connection;
 pub(super) mod roll_call;
 
@@ -14,7 +15,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use actix_http::HttpService;
-use actix_service::{IntoServiceFactory as _, ServiceFactory, ServiceFactoryExt as _, map_config};
+use actix_service::{IntoServiceFactory as _, ServiceFactory, ServiceFactoryExt as _, apply_fn_factory, map_config};
 use actix_tls::accept::rustls_0_23::Acceptor as TlsAcceptor;
 use actix_web::App;
 use actix_web::body::MessageBody;
@@ -124,6 +125,7 @@ async fn serve<Routes, Body>(
     Body: MessageBody + 'static,
 {
     let routes = app().into_factory().map_err(|error| error.error_response());
+    let routes = apply_fn_factory(routes, closing::respond);
     let http = HttpService::build()
         .client_request_timeout(HEAD_WITHIN)
         .client_disconnect_timeout(CLOSED_WITHIN)

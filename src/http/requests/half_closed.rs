@@ -35,6 +35,14 @@ impl SocketWatch {
         request.conn_data().cloned().unwrap_or_default()
     }
 
+    /// Chooses whether closing the socket resets the connection. That also applies if the process is killed.
+    pub(in crate::http) fn set_reset_on_close(&self, resets: bool) {
+        if let Some(socket) = &self.0 {
+            // This fails only if the connection has ended already.
+            drop(socket.set_linger(resets.then_some(Duration::ZERO)));
+        }
+    }
+
     /// Returns when the client has closed its side.
     pub(in crate::http) async fn closed(self) {
         loop {

@@ -52,8 +52,12 @@ impl NewConnection {
                 None => Box::new(socket),
             };
             let watch = SocketWatch::new(attendance.socket());
-            let connection = HttpConnection { stream, watch, reading: reading.clone(), write_timeout: None };
-            drop(http.call((connection, client)).await);
+            let connection =
+                HttpConnection { stream, watch: watch.clone(), reading: reading.clone(), write_timeout: None };
+            if http.call((connection, client)).await.is_ok() {
+                // All responses are complete, and a reset would discard their last bytes.
+                watch.set_reset_on_close(false);
+            }
         };
         attendance.answer_calls(&reading, served).await;
     }

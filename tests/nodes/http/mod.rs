@@ -1,6 +1,8 @@
 //! The HTTP interface, and what monitors read.
 
 mod clients;
+#[cfg(target_os = "linux")]
+mod connections;
 mod holds;
 mod keys;
 mod long_reads;

@@ -29,15 +29,15 @@ const FIRST_THREAD: &str = "http-0";
 const ACCEPTOR: &str = "http-accept";
 
 /// A bank whose node A serves HTTP.
-struct Site {
-    bank: Bank,
+pub(super) struct Site {
+    pub(super) bank: Bank,
     threads: BlockedThreads,
-    address: String,
+    pub(super) address: String,
 }
 
 impl Site {
     /// Starts a bank with the empty account `card@A`. `enter` is the command that wraps the process of node A.
-    async fn start(enter: &[&str]) -> Self {
+    pub(super) async fn start(enter: &[&str]) -> Self {
         let mut bank = Bank::prepared(Stores::Redb, 0).await;
         let threads = BlockedThreads::new();
         let enter = enter.iter().map(|word| (*word).to_owned()).collect();
@@ -62,23 +62,23 @@ impl Site {
     }
 }
 
-fn payment(from: &str, to: &str, reference: &str) -> Value {
+pub(super) fn payment(from: &str, to: &str, reference: &str) -> Value {
     json!({ "from": from, "to": to, "amount": 1, "reference": reference })
 }
 
 /// Returns a request that has enough time to wait for a blocked thread.
-fn patient(path: &str, body: &Value) -> String {
+pub(super) fn patient(path: &str, body: &Value) -> String {
     post(&format!("{path}{}within_ms=60000", if path.contains('?') { '&' } else { '?' }), body)
 }
 
 /// Returns a request that gives up an order which was never sent, so that it is refused.
-fn give_up_unknown_order(within_ms: u64) -> String {
+pub(super) fn give_up_unknown_order(within_ms: u64) -> String {
     let path = format!("/v1/transfers?give_up=true&within_ms={within_ms}");
     post(&path, &payment("cash@A", "sales@A", &new_id().to_string()))
 }
 
 #[track_caller]
-fn assert_roll_call_timed_out((status, answer): (u16, Value)) {
+pub(super) fn assert_roll_call_timed_out((status, answer): (u16, Value)) {
     assert_eq!((status, &answer["error"]["code"]), (504, &json!("timed_out")), "{answer}");
 }
 
@@ -244,7 +244,7 @@ async fn r20_a_refusal_waits_for_a_request_behind_the_end_of_a_tls_handshake() {
 }
 
 /// Makes a sale, a hold, its charge, a read, a void and a refusal on this connection.
-async fn serve_customer(till: &mut RawHttp) {
+pub(super) async fn serve_customer(till: &mut RawHttp) {
     let sale = new_id().to_string();
     let hold_id = new_id();
     let hold = json!({ "from": "cash@A", "to": "sales@A", "amount": 1, "id": hold_id });
