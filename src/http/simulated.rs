@@ -8,14 +8,17 @@ use std::net::SocketAddr;
 use std::rc::Rc;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
 
 use actix::Addr;
 use actix_web::body::{MessageBody, to_bytes};
 use actix_web::dev::{Service as _, ServiceResponse};
 use actix_web::test::{TestRequest, init_service};
 use serde_json::Value;
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::{RwLock, mpsc, oneshot};
+use tokio::time::sleep;
 
+use super::server::roll_call::CallRequests;
 use super::{Application, Front, RollCalls};
 use crate::actors::board::Board;
 use crate::actors::shared::steady::SteadyClock;
@@ -27,11 +30,13 @@ use crate::node::simulated::SimulatedListener;
 use crate::service::Service;
 use crate::types::entropy::Entropy;
 
-/// The way to the HTTP server of one process. The server reads requests in the order in which they are sent.
+/// The way to the HTTP server of one process. The server reads requests in the order in which they are sent, unless they
+/// go to a [busy thread](Self::at_busy_thread).
 #[derive(Clone)]
 pub struct SimulatedHttp {
     requests: mpsc::UnboundedSender<QueuedRequest>,
     sent: Rc<Cell<u64>>,
+    unread_for: Duration,
     shortcuts: Arc<AtomicU64>,
 }
 
@@ -45,6 +50,7 @@ pub struct SimulatedServer {
 
 struct QueuedRequest {
     request: TestRequest,
+    unread_for: Duration,
     reply_to: oneshot::Sender<SimulatedResponse>,
 }
 
@@ -73,7 +79,13 @@ impl SimulatedHttp {
         let (sender, requests) = mpsc::unbounded_channel();
         let shortcuts = Arc::<AtomicU64>::default();
         let server = SimulatedServer { requests, nodes_at, entropy, shortcuts: shortcuts.clone() };
-        (Self { requests: sender, sent: Rc::default(), shortcuts }, server)
+        (Self { requests: sender, sent: Rc::default(), unread_for: Duration::ZERO, shortcuts }, server)
+    }
+
+    /// Returns a way to the same server, on which a request arrives at once, but is read only after this time.
+    #[must_use]
+    pub fn at_busy_thread(&self, unread_for: Duration) -> Self {
+        Self { unread_for, ..self.clone() }
     }
 
     /// Returns the number of connections with its own node for which the server has opened a shortcut.
@@ -99,7 +111,8 @@ impl SimulatedHttp {
 
     fn send(&self, request: TestRequest) -> SimulatedCall {
         let (reply_to, response) = oneshot::channel();
-        drop(self.requests.send(QueuedRequest { request: request.insert_header(("host", "localhost")), reply_to }));
+        let request = request.insert_header(("host", "localhost"));
+        drop(self.requests.send(QueuedRequest { request, unread_for: self.unread_for, reply_to }));
         SimulatedCall { position: self.sent.replace(self.sent.get() + 1), response }
     }
 }
@@ -119,15 +132,25 @@ impl SimulatedServer {
         let monitor = Arc::new(move || monitor.clone());
         let front = Front { clients_at: self.nodes_at, access: None, monitor, disks: Vec::new(), demo: None };
         let own_node = own_node(listener, self.shortcuts);
-        let application = Application::new(front, own_node, RollCalls::default(), SteadyClock::start(), self.entropy);
+        let (roll_calls, call_requests) = RollCalls::open();
+        let application = Application::new(front, own_node, roll_calls, SteadyClock::start(), self.entropy);
         let routes = Rc::new(init_service(application.into_app()).await);
+
+        let unread = Rc::<RwLock<()>>::default();
+        actix_rt::spawn(hold_roll_calls(call_requests, unread.clone()));
 
         let read = Rc::new(Cell::new(0));
         let mut next = Some(first);
-        while let Some(QueuedRequest { request, mut reply_to }) = next {
+        while let Some(QueuedRequest { request, unread_for, mut reply_to }) = next {
             let routes = routes.clone();
             let read = read.clone();
+            let unread = unread.clone();
             actix_rt::spawn(async move {
+                if !unread_for.is_zero() {
+                    let _is_unread = unread.read().await;
+                    sleep(unread_for).await;
+                }
+
                 read.set(read.get() + 1);
                 // The handler is polled first, because a server also reads a request whose caller has left.
                 let result = tokio::select! {
@@ -139,6 +162,13 @@ impl SimulatedServer {
             });
             next = self.requests.recv().await;
         }
+    }
+}
+
+/// Ends each roll call when the requests that were unread at its start have released their shared lock.
+async fn hold_roll_calls(mut requests: CallRequests, unread: Rc<RwLock<()>>) {
+    while let Some(_call) = requests.next().await {
+        drop(unread.write().await);
     }
 }
 

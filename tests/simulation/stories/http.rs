@@ -7,7 +7,9 @@
 //! - `closing`: further requests about each order, after the repair of the bank.
 //! - `steps`: a caller who follows only the next steps, after that repair.
 //! - `judge`: the comparison of all answers with the chain.
+//! - `busy_threads`: fixed schedules in which a request has arrived, but is not read yet.
 
+mod busy_threads;
 mod closing;
 mod judge;
 mod requests;

@@ -23,7 +23,7 @@ fn account(name: &str) -> AccountId {
 }
 
 /// Runs a schedule in a bank without other faults.
-fn play(test: &str, schedule: impl AsyncFn(&mut World, &ClientContext) + Sync) {
+pub fn play(test: &str, schedule: impl AsyncFn(&mut World, &ClientContext) + Sync) {
     let seeds = Seeds::choose(2).at_most(2);
     let run = async |seed: u64| {
         start_clock();
