@@ -144,7 +144,7 @@ pub(crate) use paying::checked_leg::CheckedLeg;
 pub use paying::decision::{Decision, decision};
 pub(crate) use paying::delivery::{Delivery, Intent};
 pub(crate) use paying::keys;
-pub(crate) use paying::leg::LegKind;
+pub(crate) use paying::leg::{GIVE_UP_ADVICE, LegKind};
 pub use paying::leg::{OneLeg, OrderError};
 pub(crate) use paying::order::DEFAULT_DEADLINE;
 pub use paying::order::{AccountChange, ManyLegs, Order};

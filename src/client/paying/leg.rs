@@ -105,7 +105,11 @@ pub enum OrderError {
     #[error("A refund needs its own reference, so that a retry does not refund twice.")]
     NoReference,
     /// The payment to refund was not found among those that the client may read. These sites were unreachable.
-    #[error("No payment with this reference or id was found. If you named a payer, only its payments count.{}", not_heard_text(.0))]
+    #[error(
+        "No payment with this reference or id was found. If you named a payer, only its payments count. {}{}",
+        GIVE_UP_ADVICE,
+        not_heard_text(.0)
+    )]
     UnknownPayment(BTreeSet<NodeId>),
     /// The reference or id to refund matches several payments, which have these ids.
     #[error("Several payments match. Name the payer, or refund one by its id: {}", ids_text(.0))]
@@ -180,6 +184,10 @@ impl OrderError {
         }
     }
 }
+
+/// The advice for a refund that has found no sale.
+pub(crate) const GIVE_UP_ADVICE: &str =
+    "A sale that has not been answered may still be paid. To stop such a sale, give up on it.";
 
 fn not_heard_text(sites: &BTreeSet<NodeId>) -> String {
     if sites.is_empty() { String::new() } else { format!(" There is no answer from {}.", nodes_text(sites)) }

@@ -7,7 +7,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::client::{Outcome, Receipt, Refusal};
+use crate::client::{GIVE_UP_ADVICE, Outcome, Receipt, Refusal};
 use crate::ledger::{AccountState, AdvanceAdvice, Grounds, Obstacle, ReceiptAccount};
 use crate::types::time::time_text;
 use crate::types::{AccountId, Amount, NodeId, Unit, unreachable_text, unresponsive_text};
@@ -104,9 +104,10 @@ impl Explanation<'_> {
             Refusal::Together => "Another payment of the same group was refused, so none of them was made.".into(),
 
             // Refunds
-            Refusal::UnknownPayment => "The payment to refund was not found. A refund must go from the payee of that \
-                payment back to its payer."
-                .into(),
+            Refusal::UnknownPayment => format!(
+                "The payment to refund was not found. A refund must go from the payee of that payment back to its \
+                 payer. {GIVE_UP_ADVICE}"
+            ),
             Refusal::RefundTooLarge { left } => match *left {
                 Some(Amount::ZERO) => "The payment has already been refunded in full.".into(),
                 Some(left) => format!("The refund is too large: only {} is left to refund.", self.unit.show(left)),

@@ -62,7 +62,7 @@ test('the settings of the manual serve the console with HTTPS, a public name and
     const [, manual] = /```nginx\n([^`]+)```/.exec(readFileSync(`${process.env.DOCS}/reference/console.md`, 'utf8'));
     const port = await nginx(test, (address) => manual
         .replace(/ {4}location [^}]+}/, (location) => location + location.replace('/north/', '/south/'))
-        .replace('443', address).replaceAll('ledger.example.com', NAME).replaceAll('https://127.0.0.1:8080', at)
+        .replace('443', address).replaceAll('ledger.example.com', NAME).replace('127.0.0.1:8080', new URL(at).host)
         .replace(/\/etc\/ssl\/ledger\.\w+/g, `${keys}/north.pem`).replaceAll('/etc/paxbank', keys));
 
     const page = await open(test, `https://${NAME}:${port}/north`);

@@ -31,7 +31,9 @@ async fn q3_a_void_may_name_the_card_that_has_replaced_the_payer() {
     }
 
     let void = |card: &str| json!({ "of": "A-1", "from": card, "reference": "A-3" });
-    assert_has(&till.post("/v1/refunds", &void("stranger")).await, 409, &json!({ "reason/code": "unknown_payment" }));
+    let not_found = till.post("/v1/refunds", &void("stranger")).await;
+    assert_has(&not_found, 409, &json!({ "reason/code": "unknown_payment" }));
+    assert!(not_found.1["reason"]["message"].as_str().unwrap().ends_with("give up on it."), "{not_found:?}");
     let (_, first) = till.post("/v1/refunds", &void("card-3")).await;
     let repeated = json!({ "amount": 40, "paid_before": first["id"].as_str().unwrap() });
     for successor in ["card-3", "card-2"] {
