@@ -37,8 +37,12 @@ const http1Dispatcher: Dispatcher = {
  * stream, so all retries would go into the same dead connection.
  */
 function withoutHttp2(): object {
-    const isMocked = globalDispatcher(1)?.isMockActive || globalDispatcher(2)?.isMockActive;
-    return isMocked ? {} : { dispatcher: http1Dispatcher };
+    // Node.js creates its dispatchers when it loads the classes of fetch.
+    void globalThis.Response;
+
+    // In a sandbox such as that of Jest, they are on another global object, and fetch must find them itself.
+    const canDispatch = [globalDispatcher(1), globalDispatcher(2)].every((dispatcher) => dispatcher && !dispatcher.isMockActive);
+    return canDispatch ? { dispatcher: http1Dispatcher } : {};
 }
 
 /** The standard makes fetch copy the body of a request, unless it has no window and redirects are errors. */

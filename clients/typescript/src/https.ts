@@ -10,12 +10,13 @@ import type { Fetch } from './transport.js';
 const IDLE_MS = 4000;
 
 export function fetchTrusting(ca: Buffer): Fetch {
-    // The global agent has the proxy that `NODE_USE_ENV_PROXY` or the program has set.
-    const agent = new Agent({ ca, keepAlive: true, timeout: IDLE_MS, proxyEnv: globalAgent.options.proxyEnv });
+    // The global agent has the proxy that `NODE_USE_ENV_PROXY` or the program has set. That of global-agent has no options.
+    const agent = new Agent({ keepAlive: true, timeout: IDLE_MS, proxyEnv: globalAgent.options?.proxyEnv });
 
     return (url, init) => url.protocol !== 'https:' ? fetch(url, init) : new Promise((resolve, reject) => {
         const { method, headers, body, signal } = init;
-        const sending = request(url, { agent, method, headers, signal }, (response) => resolve({
+        // The request carries `ca`, because global-agent replaces the agent.
+        const sending = request(url, { agent, ca, method, headers, signal }, (response) => resolve({
             status: response.statusCode ?? 0,
             headers: { get: (name) => response.headers[name.toLowerCase()]?.toString() ?? null },
             text: () => text(response),
