@@ -380,3 +380,39 @@ async fn a_card_that_runs_low_is_topped_up_once_although_its_webhook_is_repeated
     }
     assert_eq!([total("card-1@A").await, total("treasury@A").await], [65, 50]);
 }
+
+#[tokio::test]
+async fn a_card_that_was_replaced_before_its_webhooks_is_topped_up_once_and_a_refund_is_no_sale() {
+    let bank = bank_with_cards().await;
+    let directory = tempfile::tempdir().unwrap();
+    for command in [
+        "transfer cash@A treasury@A 100",
+        "transfer card-1@A sales@B 15",
+        "transfer card-1@A sales@B 5",
+        "open card-4@A",
+        "open card-5@C",
+        "replace card-1@A card-4@A",
+        "replace card-4@A card-5@C",
+        "transfer sales@B card-2@A 5 --reference mistake",
+        "transfer card-2@A cash@A 20",
+        "refund mistake --reference undone",
+        "transfer cash@A sales@B 1 --reference last",
+    ] {
+        succeeds(&bank, &format!("{command} --wait settled")).await;
+    }
+
+    let (_sender, listener) = start_both(&bank, directory.path(), "--position top-ups --balances --from 1").await;
+    loop {
+        let mut shop = receiver(&listener).await;
+        let (_, body) = shop.request().await;
+        if body["data"]["reference"] == "last" {
+            break;
+        }
+        assert!(top_up_if_low(&bank, &body).await);
+        shop.respond("204 No Content\r\nConnection: close\r\n\r\n").await;
+    }
+
+    for (account, total) in [("card-5@C", 60), ("card-2@A", 10), ("treasury@A", 100)] {
+        assert_eq!(succeeds(&bank, &format!("balance {account} --read fresh")).await["total"], total, "{account}");
+    }
+}
