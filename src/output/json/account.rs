@@ -226,11 +226,18 @@ impl BalanceJson {
         }
     }
 
-    /// Returns the balance at an earlier time.
-    pub(crate) fn past(FromNode { node, told }: &FromNode<PastBalance>, at: &str, units: &UnitTable) -> Self {
+    /// Returns the balance and the debts at an earlier time.
+    pub(crate) fn past(
+        FromNode { node, told }: &FromNode<PastBalance>,
+        owed: Amount,
+        at: &str,
+        units: &UnitTable,
+    ) -> Self {
         let PastBalance { account, settled, uncovered, height, .. } = told;
         Self {
             at: Some(at.to_owned()),
+            owed: Some(owed),
+            owed_text: Some(Digits(owed)),
             uncovered: Some(*uncovered),
             uncovered_text: Some(Digits(*uncovered)),
             ..Self::new(*account, None, *settled, *height, *node, units)

@@ -57,6 +57,68 @@ async fn a15_a_receipt_and_a_balance_show_the_overdraft_and_only_a_frozen_card_i
     assert!(debts["debts"][1]["advice"].as_str().unwrap().contains("one that replaces it"), "{debts}");
 }
 
+/// Returns the stdout of a command that must end with this exit status.
+async fn printed(bank: &Bank, status: i32, command: &str) -> String {
+    let output = bank.shell(command).await;
+    assert_eq!(output.status.code(), Some(status), "{command}: {output:?}");
+    String::from_utf8(output.stdout).unwrap()
+}
+
+#[tokio::test]
+async fn a15_a_past_balance_and_the_list_of_accounts_show_a_debt() {
+    let bank = bank().await;
+    for command in ["card-1@A sales 9", "float@B card-1@A 3", "card-1@A sales 4"] {
+        ends(&bank, 0, &format!("transfer {command} --till B")).await;
+    }
+    bank.settled().await;
+
+    let at_end = printed(&bank, 0, "paxbank balance card-1@A --at 2099-01-01").await;
+    assert!(at_end.contains("settled 0 at the end") && at_end.ends_with("; owed: 6\n"), "{at_end}");
+    for (query, owed) in
+        [("card-1@A --at 2099-01-01", 6), ("card-1@A --at 2020-01-01", 0), ("float@B --at 2099-01-01", 0)]
+    {
+        assert_eq!(ends(&bank, 0, &format!("balance {query}")).await["owed"], owed, "{query}");
+    }
+
+    let list = printed(&bank, 0, "paxbank accounts").await;
+    let debtors: Vec<_> = list.lines().filter(|line| line.contains("owed")).collect();
+    assert!(matches!(debtors[..], [line] if line.starts_with("card-1@A") && line.ends_with("owed: 6")), "{list}");
+}
+
+#[tokio::test]
+async fn a15_the_refused_void_of_a_top_up_names_its_repayment_and_both_of_its_commands_work() {
+    let bank = bank().await;
+    ends(&bank, 0, "open corrections@B --wait settled").await;
+    let balance = async |card| {
+        let balance = ends(&bank, 0, &format!("balance {card} --read fresh")).await;
+        json!([balance["available"], balance["owed"]])
+    };
+
+    // The first top-up is made at the lender, and the second at the card's home.
+    for (card, site, choice, expected) in
+        [("card-2@B", "B", "only the rest: ", 0), ("card-1@A", "A", "as ACCOUNT: ", 5)]
+    {
+        let price = if card == "card-1@A" { 9 } else { 6 };
+        ends(&bank, 0, &format!("transfer {card} sales {price} --till B --wait settled")).await;
+        let top_up = ends(&bank, 0, &format!("transfer float@B {card} 20 --to-at {site} --wait settled")).await;
+
+        let void = format!("paxbank refund {} --reference void-{site}", top_up["id"].as_str().unwrap());
+        let refusal = printed(&bank, 1, &void).await;
+        assert!(refusal.contains(&format!("5 of this top-up has repaid a debt of {card}.")), "{refusal}");
+
+        let command = refusal.lines().find_map(|line| Some(line.split_once(choice)?.1)).unwrap();
+        printed(&bank, 0, &command.replace("ACCOUNT", "corrections@B")).await;
+        assert_eq!(balance(card).await, json!([0, expected]), "{command}");
+    }
+
+    // A top-up that was merely spent has repaid nothing.
+    let top_up = ends(&bank, 0, "transfer float@B gift@A 20 --wait settled").await;
+    ends(&bank, 0, "transfer gift@A sales@B 10 --wait settled").await;
+    let refusal =
+        printed(&bank, 1, &format!("paxbank refund {} --reference void", top_up["id"].as_str().unwrap())).await;
+    assert!(!refusal.contains("debt"), "{refusal}");
+}
+
 #[tokio::test]
 async fn a15_a_plain_transfer_overdraws_beside_a_retry_with_a_new_card() {
     let bank = bank().await;

@@ -3,7 +3,6 @@
 use std::sync::OnceLock;
 use std::time::Duration;
 
-use crate::cli::commands::shared::debt_advice;
 use crate::cli::commands::shared::giving_up::{explain_giving_up, give_up_command};
 use crate::cli::commands::shared::metadata::MetadataArgs;
 use crate::cli::commands::shared::quorum::advice_on_quorum;
@@ -11,7 +10,7 @@ use crate::cli::commands::shared::sending::{
     IdPrinter, Typed, TypedAmount, interrupted_early, look_up_command, nothing_sent, parse_amount, unit_of,
     unless_interrupted,
 };
-use crate::cli::commands::shared::suggestions;
+use crate::cli::commands::shared::{debt_advice, debt_history, suggestions};
 use crate::cli::commands::{DeadlineArgs, NodesArgs, WaitArg};
 use crate::cli::signals::Signals;
 use crate::cli::{CommandFailure, Finished, Report};
@@ -300,6 +299,9 @@ pub(in crate::cli::commands) async fn ask<T>(
         && approval.height.is_none()
     {
         advice.extend(advice_on_quorum(client, approval.origin).await);
+    }
+    if let Ok(receipt) = &result {
+        advice.extend(debt_history::advice_on_refund(client, order, receipt).await);
     }
     if let Ok(receipt) = &result
         && order.price == Price::All

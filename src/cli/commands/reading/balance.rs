@@ -6,6 +6,7 @@ use clap::{Args, ValueEnum};
 use futures_util::future::join_all;
 
 use crate::cli::commands::shared::columns;
+use crate::cli::commands::shared::debt_history::owed_at;
 use crate::cli::commands::{DeadlineArgs, NodesArgs};
 use crate::cli::moment::{Moment, Zone, moment};
 use crate::cli::{CommandFailure, Finished, Report, remark};
@@ -69,10 +70,12 @@ impl ShowBalance {
             let end_ms = self.zone.of(&at).1;
             let check = client.check_period(end_ms, false, self.deadline.deadline).await?;
             let heard = client.whole_balance_at(account, end_ms, self.deadline.deadline).await?;
+            let owed = owed_at(&client, account, end_ms, self.deadline.deadline).await?;
 
             let mut gaps = client.settled_gaps(heard.node).await.map(|gaps| gaps.told);
             check.correct(&mut gaps, heard.told.height);
-            return Ok(past_report(&heard, &at).with_gaps(gaps.map(|told| FromNode { node: heard.node, told })).into());
+            let report = past_report(&heard, owed, &at);
+            return Ok(report.with_gaps(gaps.map(|told| FromNode { node: heard.node, told })).into());
         }
         let read = match self.read {
             ReadLevelArg::Local => ReadLevel::Local,
@@ -227,12 +230,12 @@ fn total_text(balance: &WholeBalance, read: ReadLevel, form: &json::BalanceJson)
     text
 }
 
-fn past_report(heard: &FromNode<PastBalance>, at: &Moment) -> Report {
-    let human = if is_for_terminal() { past_table(heard, at) } else { past_text(heard, at) };
-    Report { human, json: json::value(&json::BalanceJson::past(heard, &at.text, &UnitTable::current())) }
+fn past_report(heard: &FromNode<PastBalance>, owed: Amount, at: &Moment) -> Report {
+    let human = if is_for_terminal() { past_table(heard, owed, at) } else { past_text(heard, owed, at) };
+    Report { human, json: json::value(&json::BalanceJson::past(heard, owed, &at.text, &UnitTable::current())) }
 }
 
-fn past_text(heard: &FromNode<PastBalance>, at: &Moment) -> String {
+fn past_text(heard: &FromNode<PastBalance>, owed: Amount, at: &Moment) -> String {
     let FromNode { node, told } = heard;
     let PastBalance { account, settled, uncovered, height, .. } = told;
     let mut human = format!(
@@ -246,15 +249,19 @@ fn past_text(heard: &FromNode<PastBalance>, at: &Moment) -> String {
             Unit::of(*account).show(*uncovered)
         ));
     }
+    if owed > Amount::ZERO {
+        human.push_str(&format!("; owed: {}", Unit::of(*account).show(owed)));
+    }
     human
 }
 
 /// Formats a past balance for a terminal.
-fn past_table(heard: &FromNode<PastBalance>, at: &Moment) -> String {
+fn past_table(heard: &FromNode<PastBalance>, owed: Amount, at: &Moment) -> String {
     let PastBalance { account, settled, uncovered, height, .. } = &heard.told;
     let show = |amount: &Amount| Unit::of(*account).show(*amount).to_string();
-    let row = [account.to_string(), show(settled), at.text.clone(), height.to_string(), heard.node.to_string()];
-    let table = columns::table(["account", "settled", "at the end of", "height", "from node"], [row]);
+    let row =
+        [account.to_string(), show(settled), show(&owed), at.text.clone(), height.to_string(), heard.node.to_string()];
+    let table = columns::table(["account", "settled", "owed", "at the end of", "height", "from node"], [row]);
     match uncovered.units() {
         0 => table,
         _ => format!("{table}\nThe account had also spent {} from credits with a later time.", show(uncovered)),

@@ -3,6 +3,7 @@
 pub(super) mod clocks;
 pub(super) mod columns;
 pub(super) mod debt_advice;
+pub(super) mod debt_history;
 pub(super) mod flags;
 pub(super) mod giving_up;
 pub(super) mod listing;
