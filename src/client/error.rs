@@ -137,6 +137,11 @@ impl ClientError {
         )
     }
 
+    /// Returns true if no node has given an answer, so that the error proves nothing about the ledger.
+    pub(crate) fn is_unanswered(&self) -> bool {
+        matches!(self, Self::NoNode(_) | Self::NotReady(_) | Self::Late(_))
+    }
+
     /// Returns true if the home has not accepted the request because of the future time in its id.
     pub(crate) fn is_id_ahead(&self) -> bool {
         let Self::NotReady(error) = self else { return false };

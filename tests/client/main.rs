@@ -22,6 +22,7 @@ mod reads;
 mod references;
 mod runs;
 mod shell;
+mod silence;
 mod statements;
 mod transfers;
 mod verify;

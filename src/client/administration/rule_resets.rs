@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::client::{AccountsQuery, Client};
+use crate::client::{AccountsQuery, Client, ClientError};
 use crate::ledger::ExpiryRule;
 
 /// A setting of an expiry rule that has a default.
@@ -46,30 +46,36 @@ impl RuleResets<'_> {
 
 impl Client {
     /// Compares a new rule with the stored one that it replaces. `is_given` returns false for the omitted settings.
+    ///
+    /// # Errors
+    /// No node has answered whether the new rule would take the term from pack accounts.
     pub(crate) async fn rule_resets<'a>(
         &self,
         stored: &'a [ExpiryRule],
         new: &ExpiryRule,
         is_given: impl Fn(RuleSetting) -> bool,
         within: Duration,
-    ) -> Option<RuleResets<'a>> {
+    ) -> Result<Option<RuleResets<'a>>, ClientError> {
         // A rule for a longer prefix is a new rule, unless it takes the term from pack accounts that exist.
         let overridden = new.overridden_packs(stored, &self.known_units());
         let old = match (stored.iter().find(|old| old.prefix == new.prefix), overridden) {
             (Some(old), _) => old,
-            (None, Some(old)) if self.has_pack_account(&new.prefix, within).await => old,
-            (None, _) => return None,
+            (None, Some(old)) if self.has_pack_account(&new.prefix, within).await? => old,
+            (None, _) => return Ok(None),
         };
 
         let is_reset = |setting: &RuleSetting| !is_given(*setting) && setting.differs(old, new);
         let settings: Vec<_> = RuleSetting::ALL.into_iter().filter(is_reset).collect();
-        (!settings.is_empty()).then_some(RuleResets { old, settings })
+        Ok((!settings.is_empty()).then_some(RuleResets { old, settings }))
     }
 
-    /// Returns true if the first accounts with this prefix include one with packs, as far as this client can list them.
-    async fn has_pack_account(&self, prefix: &str, within: Duration) -> bool {
-        let Ok(query) = AccountsQuery::with_prefix(prefix) else { return false };
-        let page = self.list_accounts(&query, within).await;
-        page.is_ok_and(|page| page.accounts.iter().any(|listed| listed.packs.is_some()))
+    /// Returns true if the first accounts with this prefix include one with packs, as far as this client may list them.
+    async fn has_pack_account(&self, prefix: &str, within: Duration) -> Result<bool, ClientError> {
+        let Ok(query) = AccountsQuery::with_prefix(prefix) else { return Ok(false) };
+        match self.list_accounts(&query, within).await {
+            Ok(page) => Ok(page.accounts.iter().any(|listed| listed.packs.is_some())),
+            Err(error) if error.is_unanswered() => Err(error),
+            Err(_) => Ok(false),
+        }
     }
 }

@@ -8,9 +8,9 @@ use serde::Serialize;
 use super::faults::Fault;
 use super::status::StatusReport;
 use crate::ledger::Overdraft;
+use crate::types::NodeId;
 use crate::types::shell::paxbank;
 use crate::types::time::duration_text;
-use crate::types::{NodeId, UnitTable};
 use crate::wire::client::{Levels, SiteNews, SiteReport, State, Status};
 use crate::wire::wall_clock_ms;
 
@@ -68,11 +68,13 @@ impl StatusReport {
         });
         let days_left = |end_s: u64| end_s.saturating_sub(wall_clock_ms() / 1_000) / 86_400;
         facts.extend(report.certificate_end_s.map(|end_s| format!("certificate for {} more days", days_left(end_s))));
-        let units = self.of_voters().filter_map(|status| status.levels.as_ref()).map(Levels::units).next();
-        let units: UnitTable = units.unwrap_or_default();
-        for (float, figures) in &report.floats {
-            let unit = units.of(*float);
-            facts.push(format!("{float} has {} and is owed {}", unit.show(figures.balance), unit.show(figures.owed)));
+
+        // Without their units, the amounts would be shown in cents.
+        if let Some(units) = self.of_voters().find_map(|status| status.levels.as_ref()).map(Levels::units) {
+            for (float, figures) in &report.floats {
+                let [balance, owed] = [figures.balance, figures.owed].map(|amount| units.of(*float).show(amount));
+                facts.push(format!("{float} has {balance} and is owed {owed}"));
+            }
         }
         Some(facts.join(", "))
     }

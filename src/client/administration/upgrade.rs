@@ -198,13 +198,13 @@ impl Client {
     /// [`ClientError`].
     #[doc(hidden)]
     pub async fn expiry_rules(&self, deadline: Duration) -> Result<Vec<ExpiryRule>, ClientError> {
-        Ok(self.ready_levels(deadline).await?.map_or_default(|levels| levels.expiry_rules))
+        Ok(self.ready_levels(deadline).await?.expiry_rules)
     }
 
-    /// Returns the levels of a node that is ready, or `None` if its store does not respond.
-    pub(crate) async fn ready_levels(&self, deadline: Duration) -> Result<Option<Levels>, ClientError> {
+    /// Returns the levels of a node that is ready. Fails if its store does not respond.
+    pub(crate) async fn ready_levels(&self, deadline: Duration) -> Result<Levels, ClientError> {
         match self.ask(self.able_node(deadline).await, true, deadline, |_| CallBody::Status).await? {
-            (_, ReplyBody::Status(Status { state: State::Ready, levels, .. })) => Ok(levels),
+            (_, ReplyBody::Status(Status { state: State::Ready, levels: Some(levels), .. })) => Ok(levels),
             (node, ReplyBody::Status(_)) => Err(self.not_ready(node).await),
             (node, _) => Err(self.unexpected_response(node, "its status")),
         }

@@ -49,10 +49,13 @@ impl Client {
         }
     }
 
-    /// Returns true if the site of `part` makes payments with several payers, and records only those that paid.
+    /// Returns true if the site of `part` makes payments with several payers, and records only those that paid, or if
+    /// the site does not answer.
     pub(super) async fn leaves_payers_out(&self, part: AccountId) -> bool {
-        let status = self.status_of(self.directory.serving_node(part.home()), LOOKUP_WITHIN).await;
-        let levels = status.ok().and_then(|status| status.levels);
+        let levels = match self.status_of(self.directory.serving_node(part.home()), LOOKUP_WITHIN).await {
+            Ok(status) => status.levels,
+            Err(error) => return error.is_unanswered(),
+        };
         levels.is_some_and(|levels| (LEVEL_WITH_UNIT..LEVEL_WITH_PAYMENTS_OF_NOTHING).contains(&levels.chain))
     }
 }

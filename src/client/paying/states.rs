@@ -104,7 +104,7 @@ impl Client {
                 self.add_unfrozen_sites(&mut receipt, part.whole(), approval, change.delivery.wait).await;
             }
             AccountState::Open => {
-                receipt.still_frozen = self.is_still_frozen(part.whole(), approval.origin).await;
+                self.add_remaining_freeze(&mut receipt, part.whole(), approval.origin).await;
             }
             AccountState::Closed => {
                 receipt.not_heard = self.unaware_sites(part.whole(), approval, change.delivery.wait).await
@@ -208,13 +208,14 @@ impl Client {
 
         // No site knows the unsettled approvals of the others, so it would report their freezes.
         let is_known = approvals.iter().all(|(_, other)| other.origin == approval.origin) || approval.height.is_some();
-        let still_frozen = match is_known {
-            true => self.is_still_frozen(account, approval.origin).await,
-            // A site that did not respond may have frozen the account, too.
-            false => !not_heard.is_empty(),
-        };
         let receipt = Receipt::new(Outcome::Approved(approval), repeated).for_request(change.id).of_account_order();
-        Ok(Receipt { not_heard, still_frozen, ..receipt })
+        let mut receipt = Receipt { not_heard, ..receipt };
+        match is_known {
+            true => self.add_remaining_freeze(&mut receipt, account, approval.origin).await,
+            // A site that did not respond may have frozen the account, too.
+            false => receipt.still_frozen = !receipt.not_heard.is_empty(),
+        }
+        Ok(receipt)
     }
 
     /// Returns true if `remote_part` is an ordinary account: it exists, and the account in its name does not (S1).
@@ -302,12 +303,22 @@ impl Client {
         each.collect::<Option<Vec<_>>>().map(sum)
     }
 
-    /// Returns true if an account still cannot pay at `node`, which has just reopened its part.
-    async fn is_still_frozen(&self, account: AccountId, node: NodeId) -> bool {
-        let until = Instant::now() + SITE_WITHIN;
+    /// Records in a receipt whether an account still cannot pay at `node`, which has just reopened its part.
+    async fn add_remaining_freeze(&self, receipt: &mut Receipt, account: AccountId, node: NodeId) {
         // The node may not have the block yet in which another site has reopened its part.
-        self.wait_for_seen_blocks(node, until).await;
-        self.settled_at(node, account, until).await.is_ok_and(|balance| !balance.state.is_open())
+        self.wait_for_seen_blocks(node, Instant::now() + SITE_WITHIN).await;
+
+        // An offline site cannot get that block, but must answer all the same.
+        let asker = self.clone().sharing_seen_height(Arc::default());
+        match asker.settled_at(node, account, Instant::now() + SITE_WITHIN).await {
+            Ok(balance) => receipt.still_frozen = !balance.state.is_open(),
+            Err(error) if error.is_unanswered() => {
+                receipt.still_frozen = true;
+                receipt.not_heard.insert(node);
+            }
+            // The client may not read the account, or its opening is not settled.
+            Err(_) => {}
+        }
     }
 
     /// Returns the state of an account as the site of an approval knows it, or another site if that does not respond.

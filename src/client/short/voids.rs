@@ -76,8 +76,12 @@ impl Client {
             }
 
             // Another attempt of this void may have used the reference just now. The plan then follows that attempt.
-            let planned = self.plan_again(std::slice::from_ref(leg), std::slice::from_ref(result), delivery).await;
-            planned.is_ok_and(|legs| !legs[0].is_void())
+            match self.plan_again(std::slice::from_ref(leg), std::slice::from_ref(result), delivery).await {
+                Ok(legs) => !legs[0].is_void(),
+                // Without an answer, the conflict is not known to be final.
+                Err(OrderError::Client(error)) => error.is_unanswered(),
+                Err(error) => matches!(error, OrderError::NotAllHeard(_)),
+            }
         })
     }
 

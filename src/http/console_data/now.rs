@@ -88,7 +88,7 @@ struct BankSnapshot {
     of: Vec<NodeProgress>,
     /// Balance of each node's own account, at all sites.
     balances: BTreeMap<NodeId, BalanceJson>,
-    /// The first unsettled entries of each node.
+    /// The first unsettled entries of each node that has reported them.
     logs: BTreeMap<NodeId, Vec<EntryJson>>,
     blocks: Vec<Arc<ShownBlock>>,
 }
@@ -187,7 +187,7 @@ async fn read(client: &Client, of: Vec<NodeProgress>, before: BankSnapshot, can_
     for ((node, ..), (log, balance)) in of.iter().zip(replies) {
         complete &= log.is_some() && balance.is_ok();
         let log = log.or_else(|| before.logs.get(node).cloned());
-        shown.logs.insert(*node, log.unwrap_or_default());
+        shown.logs.extend(log.map(|log| (*node, log)));
         shown.balances.extend(balance.ok().flatten().map(|balance| (*node, balance)));
     }
 

@@ -16,7 +16,7 @@ use crate::types::{Amount, Hash, Height, NodeId, Seq, Unit};
 use crate::wire::access::rights::{GrantedAccounts, Grants};
 use crate::wire::client::SentMessage;
 
-/// Timeout for reading the unit. The rights are also returned while no node is ready.
+/// Timeout for reading the units, and whether the caller is a till.
 const UNIT_WITHIN: Duration = Duration::from_secs(1);
 
 /// Parameters of a list of messages.
@@ -175,7 +175,7 @@ pub(in crate::http) struct CallerRights {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schema(required = false)]
     cards: Vec<String>,
-    /// The bank's own unit; `null` if it has none, or if no node is ready to report it.
+    /// The bank's own unit; `null` if it has none.
     #[schema(required)]
     unit: Option<UnitJson>,
     /// The further units of the bank.
@@ -189,6 +189,8 @@ pub(in crate::http) struct CallerRights {
 }
 
 /// Returns the permissions of the caller.
+///
+/// The response also has the bank's units, so the request fails if no node can report them.
 #[utoipa::path(tag = "nodes", responses((status = 200, description = "The permissions.", body = CallerRights), Problems))]
 #[get("/rights")]
 pub(in crate::http) async fn get_rights(caller: HttpCaller) -> Result<web::Json<CallerRights>, Problem> {
@@ -201,7 +203,9 @@ pub(in crate::http) async fn get_rights(caller: HttpCaller) -> Result<web::Json<
     let caller = caller.in_time();
     let client_of_bank = caller.client().await?;
     client_of_bank.expect_new_units();
-    let units = client_of_bank.units(UNIT_WITHIN).await.unwrap_or_default();
+    let units = client_of_bank.units(UNIT_WITHIN).await?;
+    let is_till = client_of_bank.till(UNIT_WITHIN).await?.is_some();
+
     let most = grants.most_in(units.own());
     let limit = |unit: Unit| Some((unit.name().to_owned(), Digits(grants.most_in_further(unit)?)));
 
@@ -220,7 +224,7 @@ pub(in crate::http) async fn get_rights(caller: HttpCaller) -> Result<web::Json<
         freeze: *freeze_all,
         freeze_accounts: names(freeze),
         schedule: names(schedule),
-        till: client_of_bank.till(UNIT_WITHIN).await.is_ok_and(|till| till.is_some()),
+        till: is_till,
         cards: if grants.may_read_all() { caller.card_patterns() } else { Vec::new() },
         unit: UnitJson::new(units.own()),
         further_units: FurtherUnitJson::all(&units),

@@ -10,7 +10,7 @@ use utoipa::{IntoResponses, ToSchema};
 
 use super::changes::change_account;
 use super::payments::{outcome_response, send_change};
-use super::units::check_unambiguous;
+use super::units::{check_unambiguous, check_units_of};
 use crate::client::{AccountChange, Client, Order, RuleSetting};
 use crate::http::attempts::key::{AnyKey, names_of};
 use crate::http::callers::clients::HttpCaller;
@@ -105,7 +105,7 @@ impl NewRule {
         within: Duration,
     ) -> Result<(), Problem> {
         let is_given = |setting| self.omitted_field(setting).is_none();
-        let Some(resets) = client.rule_resets(stored, rule, is_given, within).await else { return Ok(()) };
+        let Some(resets) = client.rule_resets(stored, rule, is_given, within).await? else { return Ok(()) };
 
         let fields: Vec<_> = resets.settings.iter().filter_map(|setting| self.omitted_field(*setting)).collect();
         Err(Problem::usage(format!(
@@ -269,6 +269,8 @@ pub(in crate::http) struct NewRefill {
     id: Option<TransferId>,
     /// An idempotency key of up to 64 bytes. A retry with the same reference changes nothing.
     reference: Option<String>,
+    /// Name of the unit in which `total` is meant. The request fails if the account counts in another one.
+    unit: Option<String>,
 }
 
 /// Sets or stops the periodic top-up of an account.
@@ -289,11 +291,15 @@ pub(in crate::http) async fn set_refill(
     request: HttpRequest,
     new: Body<NewRefill>,
 ) -> Result<HttpResponse, Problem> {
-    let NewRefill { total, from, every, zone, start_ms, next_ms, up_to, stop, id, reference } = new.0;
+    let NewRefill { total, from, every, zone, start_ms, next_ms, up_to, stop, id, reference, unit } = new.0;
     let order = match (total, from, every) {
         (None, None, None) if stop => Order::stop_refill(*account),
         (Some(total), Some(source), Some(every)) if !stop => {
             check_unambiguous(&caller, once(&total)).await?;
+            if let Some(unit) = &unit {
+                check_units_of(&*caller.client().await?, &[(unit.as_str(), *account)]).await?;
+            }
+
             let source = caller.full_name(source).await?;
             let mut refill = Refill::new(source, total.amount, every.parse().map_err(wrong("every"))?);
             refill.start_ms = checked_time("start_ms", start_ms)?;

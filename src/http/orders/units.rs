@@ -10,7 +10,7 @@ use crate::client::{Client, OneLeg, Refusal};
 use crate::http::callers::clients::HttpCaller;
 use crate::http::requests::answer::Problem;
 use crate::output::json;
-use crate::types::UnitTable;
+use crate::types::{AccountId, UnitTable};
 
 /// Timeout for reading the bank's units.
 const UNIT_WITHIN: Duration = Duration::from_secs(5);
@@ -38,29 +38,36 @@ async fn read_units(caller: &HttpCaller) -> Result<UnitTable, Problem> {
 }
 
 /// Checks that each leg's payer counts in the unit that the request names. `named` pairs each such name with its leg.
+pub(super) async fn check_units(client: &Client, named: &[(&str, &OneLeg)]) -> Result<(), Problem> {
+    // A leg with a fault is not sent anyway.
+    let legs = named.iter().filter(|(_, leg)| leg.fault.is_none());
+    let payers: Vec<_> = legs.map(|(name, leg)| (*name, leg.from.first())).collect();
+    check_units_of(client, &payers).await
+}
+
+/// Checks that each account counts in the unit whose name is paired with it.
 ///
 /// The bank may have a unit that `client` does not know yet. So [`Client::units_for_parsing`] records which units this
 /// check has used, and the home rejects a later call of `client` with an account in a newer unit (U5).
-pub(super) async fn check_units(client: &Client, named: &[(&str, &OneLeg)]) -> Result<(), Problem> {
+pub(super) async fn check_units_of(client: &Client, named: &[(&str, AccountId)]) -> Result<(), Problem> {
     if named.is_empty() {
         return Ok(());
     }
-    // Returns the first payer that counts in another unit than the named one, and its actual unit.
+    // Returns the first account that counts in another unit than the named one, and its actual unit.
     let first_misnamed = |units: &UnitTable| {
-        // A leg with a fault is not sent anyway.
-        let payers = named.iter().filter(|(_, leg)| leg.fault.is_none()).map(|(name, leg)| (name, leg.from.first()));
-        let mut misnamed = payers.filter(|(name, from)| !name.eq_ignore_ascii_case(units.of(*from).name()));
-        misnamed.next().map(|(_, from)| (from, units.of(from)))
+        let (_, account) =
+            named.iter().find(|(name, account)| !name.eq_ignore_ascii_case(units.of(*account).name()))?;
+        Some((*account, units.of(*account)))
     };
     if first_misnamed(&Box::pin(client.units_for_parsing(UNIT_WITHIN)).await?).is_none() {
         return Ok(());
     }
     // The caller may know a unit that this client has not heard of yet. Ask a node, and check again.
     client.expect_new_units();
-    let Some((from, unit)) = first_misnamed(&Box::pin(client.units_for_parsing(UNIT_WITHIN)).await?) else {
+    let Some((account, unit)) = first_misnamed(&Box::pin(client.units_for_parsing(UNIT_WITHIN)).await?) else {
         return Ok(());
     };
     let actual = if unit.is_none() { "no unit" } else { unit.name() };
-    let message = format!("{from} uses {actual}, but the request names another unit. Nothing was sent.");
+    let message = format!("{account} uses {actual}, but the request names another unit. Nothing was sent.");
     Err(Problem::new(StatusCode::BAD_REQUEST, &Refusal::OtherUnit, message))
 }

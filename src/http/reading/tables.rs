@@ -92,7 +92,7 @@ pub(in crate::http) async fn download_accounts(
     let mut expiry = None;
     if let Some(before_ms) = query.expires_before_ms {
         let levels = caller.client().await?.ready_levels(within).await?;
-        expiry = Some(ExpiryColumns { before_ms, zone, has_packs: levels.is_some_and(|levels| levels.has_packs) });
+        expiry = Some(ExpiryColumns { before_ms, zone, has_packs: levels.has_packs });
     }
     let header = dialect.accounts_header(expiry.as_ref());
 

@@ -296,6 +296,25 @@ async fn a_stream_resumes_after_a_break_without_gaps_or_duplicates() {
 }
 
 #[tokio::test]
+async fn a_node_that_cannot_know_the_unit_reports_no_rights() {
+    let mut bank = Bank::prepared(Stores::Redb, 100).await;
+    let arguments = [bank.arguments("A"), vec!["--http-listen=127.0.0.1:0".to_owned()]].concat();
+    bank.run_with("A", &arguments).await;
+    let http = Http::of(&bank, "A").await;
+
+    let (status, reply) = http.get("/v1/rights").await;
+    assert_eq!((status, &reply["next_step"]), (503, &json!("repeat")), "{reply}");
+
+    bank.run("B").await;
+    bank.run("C").await;
+    bank.all_ready().await;
+    bank.kill("B").await;
+    bank.kill("C").await;
+    let (status, reply) = http.get("/v1/rights").await;
+    assert_eq!((status, &reply["unit"]), (200, &Value::Null), "an offline node still answers: {reply}");
+}
+
+#[tokio::test]
 async fn protocol_messages_are_listed_and_the_page_loads_nothing_from_other_hosts() {
     let bank = bank(100, &["A"]).await;
     let http = Http::of(&bank, "A").await;

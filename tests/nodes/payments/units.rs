@@ -137,6 +137,9 @@ async fn assert_http_names_the_unit(bank: &Bank) {
     for path in ["/v1/accounts/pts-bob@B", "/v1/accounts/pts-bob@B/entries"] {
         assert_eq!(http.get(path).await.1["unit"], points, "{path}");
     }
+    let refill = json!({ "total": 80, "from": "pts-shop@A", "every": "month", "unit": "EUR" });
+    let (status, wrong) = http.post("/v1/accounts/pts-bob@B/refill", &refill).await;
+    assert_eq!((status, &wrong["error"]["code"]), (400, &json!("other_unit")), "{wrong}");
     assert_eq!(http.get("/v1/accounts/A").await.1.get("unit"), None);
     assert_eq!(http.get("/v1/rights").await.1["further_units"][0]["accounts"], "pts-*");
     let metrics = String::from_utf8(http.curl("/metrics", &[]).output().await.unwrap().stdout).unwrap();

@@ -119,7 +119,7 @@ impl SetRule {
         let rule = rule.completed(&old_rules, &client.known_units());
         let rule = rule.map_err(|error| CommandFailure::usage(format!("{error} Add --grace, such as --grace 1d.")))?;
         let is_given = |setting| self.is_given(setting);
-        if let Some(resets) = client.rule_resets(&old_rules, &rule, is_given, left() / 2).await {
+        if let Some(resets) = client.rule_resets(&old_rules, &rule, is_given, left() / 2).await? {
             confirm_resets(&resets, consent)?;
             // The time that a person takes to answer does not count.
             left = self.deadline.start();

@@ -296,7 +296,9 @@ fn reach_text(reach: &ReachJson, account: AccountId, state: AccountState) -> Opt
             format!("Unreachable: {sites}. Funds that were paid in there stay in the account, unless it is replaced.")
         }
         (Some(_), true) => {
-            format!("Unreachable: {sites}. The account stays frozen. Run this command again when all sites respond.")
+            format!(
+                "Unreachable: {sites}. The account may still be frozen. Run this command again when all sites respond."
+            )
         }
         (Some(_), false) => format!("Unreachable: {sites}. A freeze that was made there still applies."),
     })

@@ -14,7 +14,7 @@ use crate::ledger::{AccountState, ExpiryRule};
 use crate::output::csv::ExpiryColumns;
 use crate::output::json;
 use crate::output::render::packs_text;
-use crate::types::{AccountId, Unit, UnitTable};
+use crate::types::{AccountId, Amount, Unit, UnitTable};
 
 const EXAMPLES: &str = "Examples:
   paxbank accounts
@@ -25,7 +25,7 @@ const EXAMPLES: &str = "Examples:
 
 const NOTES: &str = "\
 Accounts are sorted by home site, then by name. Each total is the settled balance across all sites, including held
-funds. Only accounts that the client may read are listed.
+funds. The line of a debtor ends with the amount that it owes. Only accounts that the client may read are listed.
 
 If the list may be incomplete, a warning on stderr says why and names the sites (incomplete in JSON).
 
@@ -100,7 +100,7 @@ impl ListAccounts {
         if let Some(before_ms) = all.expires_before_ms {
             // A table cannot do without the levels, because they decide its columns.
             let levels = client.ready_levels(self.deadline.deadline).await;
-            let levels = if csv.is_some() { levels? } else { levels.unwrap_or_default() };
+            let levels = if csv.is_some() { Some(levels?) } else { levels.ok() };
 
             let (rules, has_packs) = levels.map_or_default(|levels| (levels.expiry_rules, levels.has_packs));
             self.warn_of_other_zone(&rules, prefix);
@@ -168,14 +168,15 @@ impl RowForm for AccountRows<'_> {
         if let Some(dialect) = self.csv {
             return dialect.account_row(listed, self.expiry.as_ref(), &UnitTable::current());
         }
-        let ListedAccount { account, state, total, held, .. } = *listed;
+        let ListedAccount { account, state, total, held, owed, .. } = *listed;
         let [total, held] = [total, held].map(|amount| Unit::of(account).digits(amount).to_string());
         let row = self.columns([&account.to_string(), state.name(), &total, &held]);
         let unit = UnitTable::with_current(|units| units.further_of(account)).map(|unit| format!("  {}", unit.name()));
         let schedule = schedule_text(listed.expires_ms, listed.is_expired, listed.refill.as_ref(), self.zone);
         let packs = listed.packs.as_ref().map(|packs| packs_text(account, packs, listed.zone.as_ref()));
         let packs = packs.map(|text| format!("  packs: {text}"));
-        row + &unit.unwrap_or_default() + &schedule.replacen(';', " ", 1) + &packs.unwrap_or_default()
+        let debt = (owed > Amount::ZERO).then(|| format!("  owed: {}", Unit::of(account).show(owed)));
+        [Some(row), unit, Some(schedule.replacen(';', " ", 1)), packs, debt].into_iter().flatten().collect()
     }
 
     fn json(listed: &ListedAccount) -> Value {

@@ -146,6 +146,8 @@ impl Client {
                 Err(error) if is_last_poll => return Err(error),
                 // Only another node can remove a node that is off, and none has answered. Poll again.
                 Err(_) if !runs => {}
+                // Without any status, it is unknown whether the node has left, or may leave.
+                Err(_) if report.nodes.is_empty() => {}
                 // The removal is not confirmed yet, so ask for it.
                 answer => {
                     // A running node removes itself. The peer is asked instead if the node is off, or has already left
