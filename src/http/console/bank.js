@@ -20,8 +20,10 @@ export class Bank {
     #logs = new Map();
     /** The approvals that this page has got, until a look has found them in a log or in the chain. */
     #approvals = [];
+    /** The length of each node's log, and the height of the last block that this length allows for. */
+    #logLengths = new Map();
     #balances = {};
-    #isFirst = true;
+    #looks = 0;
     #turn = Promise.resolve();
 
     get names() {
@@ -83,13 +85,36 @@ export class Bank {
         for (const name of this.#logs.keys()) this.#logs.set(name, this.log(name));
     }
 
-    /** Returns the present moment. A node that is off has the height and the log that were seen last. */
+    /** Follows the length of each log. That of a node that is off shrinks when a block has its entries. */
+    #measureLogs() {
+        for (const [name, { log, height }] of Object.entries(this.nodes)) {
+            const known = log == null ? this.#logLengths.get(name) : { length: log, height };
+            if (known) this.#logLengths.set(name, log == null ? this.#afterNewBlocks(name, known) : known);
+        }
+    }
+
+    /** Returns the length of a log without the entries of later blocks. One that cannot be read may have all of them. */
+    #afterNewBlocks(name, { length, height }) {
+        const blocks = this.blocks.filter((block) => block.height > height);
+        const last = this.blocks.length ? blocks.at(-1)?.height ?? height : Math.max(height, this.height);
+
+        if (blocks.filter(({ more }) => !more).length < last - height) {
+            this.#logs.delete(name);
+            return { length: 0, height: last };
+        }
+
+        const settled = blocks.flatMap(({ entries }) => entries).filter(({ origin }) => origin === name);
+        return { length: Math.max(0, length - settled.length), height: last };
+    }
+
+    /** Returns the present moment. A node that is off has the height that was seen last, and what is left of its log. */
     #moment(standing) {
         const names = votersOf(this.nodes);
         const nodes = names.map((name) => {
             const { state, height, log } = this.nodes[name];
-            const before = this.moments[0].nodes[name];
-            return [name, { up: state !== 'unreachable', height: height ?? before?.height, waiting: log ?? Math.max(before?.waiting ?? 0, this.log(name).length) }];
+            const up = standing?.nodes.includes(name) ? standing.running.includes(name) : state !== 'unreachable';
+            const waiting = log ?? Math.max(this.#logLengths.get(name)?.length ?? 0, this.log(name).length);
+            return [name, { up, height: height ?? this.moments[0].nodes[name]?.height, waiting }];
         });
 
         const hears = (from, to) => this.nodes[from].peers_up?.includes(to);
@@ -101,18 +126,22 @@ export class Bank {
     }
 
     /**
-     * Looks once more, after whoever looks already. `standing` tells which nodes of a demo run. Returns true if
-     * messages were missed since the last look.
+     * Looks once more, after whoever looks already. `readStanding` returns the running nodes and the cut links of a demo.
+     * Amounts are left out unless the page `hasUnits`. Returns true if messages were missed since the last look.
      */
-    look(standing) {
-        const turn = this.#turn.catch(() => {}).then(() => this.#look(standing));
+    look(readStanding, hasUnits) {
+        const turn = this.#turn.catch(() => {}).then(() => this.#look(readStanding, hasUnits));
         this.#turn = turn;
         return turn;
     }
 
-    async #look(standing) {
+    async #look(readStanding, hasUnits) {
         // If no node runs, nobody can answer.
-        const now = standing?.running.length === 0 ? { nodes: {} } : await ask('/page/now.json');
+        const answer = (await readStanding())?.running.length === 0 ? { nodes: {} } : await ask('/page/now.json');
+        const now = hasUnits ? answer : { nodes: answer.nodes, messages: answer.messages };
+
+        // The standing is read after the messages, so that it has each heal and revival that has caused any.
+        const standing = await readStanding();
         for (const name of standing?.nodes.filter((one) => !standing.running.includes(one)) ?? []) now.nodes[name] = { state: 'unreachable' };
         const before = { height: this.height, voters: votersOf(this.nodes) };
         this.nodes = Object.fromEntries(Object.entries(now.nodes).sort());
@@ -121,17 +150,20 @@ export class Bank {
         this.#balances = now.balances ?? {};
         this.blocks = now.blocks ?? this.blocks;
         this.#completeLogs();
+        this.#measureLogs();
+
+        const isFirst = this.#looks === 0;
+        this.#looks += 1;
 
         // Messages are cached, so they can be older than the previous look.
-        const [present, previous, earlier] = [this.#moment(standing), ...this.#isFirst ? [] : this.moments];
+        const [present, previous, earlier] = [this.#moment(standing), ...isFirst ? [] : this.moments];
         this.moments = [present, previous].filter(Boolean);
         const polls = [previous, present, earlier].filter(Boolean);
-        const messages = (now.messages ?? []).map((message) => ({ ...message, polls }));
+        const messages = (now.messages ?? []).map((message) => ({ ...message, polls, look: this.#looks }));
 
         for (const name of standing?.nodes ?? []) if (!standing.running.includes(name)) this.recording.markOff(name);
-        const hasMissed = this.recording.add(messages, this.#votersOfNewestBlock) && !this.#isFirst;
-        if (this.#isFirst) this.recording.dropAll();
-        this.#isFirst = false;
+        const hasMissed = this.recording.add(messages, this.#votersOfNewestBlock) && !isFirst;
+        if (isFirst) this.recording.dropAll();
         return hasMissed;
     }
 }

@@ -2,8 +2,9 @@
 // Reconstructs the cluster as it was at each step of a replay.
 //
 // A round is over in milliseconds, so no poll sees the nodes during it. Its messages prove most of their state: a node
-// that answers is running, has a link, and is at the height that its answer implies. The polls around the replay's first
-// message supply the rest, such as the reason why a node is missing.
+// that answers is running, has a link, and is at the height that its answer implies. The polls around the replay supply
+// the rest. If those differ, a node or a link works unless a message shows that it did not, because a heal or a revival
+// comes before the rounds that it causes.
 
 import { endsBallot, has, named, unanswered } from './rounds.js';
 
@@ -22,18 +23,62 @@ import { endsBallot, has, named, unanswered } from './rounds.js';
 /** @type {(one: string, other: string) => string} */
 export const linkName = (one, other) => [one, other].sort().join(' ');
 
+/** The states of a link, the best first. */
+const LINK_STATES = ['up', 'down', 'cut'];
+
+/** The cluster as the replays so far have shown it. They follow the chain and not the clock, but never go back in time. */
+export class ShownSoFar {
+    /** @type {Map<string, number>} The heights below which no node is drawn. */
+    heights = new Map();
+
+    /** @type {Moment} The poll that has brought the newest message. */
+    poll = { nodes: {}, links: {} };
+
+    /** @type {Moment} The nodes and links between the previous poll and that one. */
+    cluster = this.poll;
+
+    #look = -1;
+
+    /**
+     * Moves on to the newest message of a replay, unless an earlier replay had a newer one.
+     * @param {Replay} replay
+     */
+    advanceTo({ own, answers }) {
+        for (const { look = 0, polls: [before, after = before] = [] } of [...own, ...answers]) {
+            if (look <= this.#look) continue;
+            this.#look = look;
+            this.poll = after;
+            this.cluster = bestOf(before, after);
+        }
+    }
+}
+
 /**
- * Returns the steps of a replay, each with its moment. `block` is the one that the replay has made, if it can be read.
- * `reached` has the heights that earlier replays have shown, below which no node is drawn. This call raises them.
- * @type {(replay: Replay, steps: Step[], block?: Block, reached?: Map<string, number>) => (Step & { moment: Moment })[]}
+ * Returns the later of two moments, with each node and link in the better of its two states.
+ * @type {(before: Moment, after: Moment) => Moment}
  */
-export function withMoments(replay, steps, block, reached = new Map()) {
+function bestOf(before, after) {
+    const best = structuredClone(after);
+    for (const [name, node] of Object.entries(best.nodes)) node.up ||= before.nodes[name]?.up ?? false;
+
+    for (const [link, state] of Object.entries(before.links)) {
+        if (LINK_STATES.indexOf(state) < LINK_STATES.indexOf(best.links[link])) best.links[link] = state;
+    }
+    return best;
+}
+
+/**
+ * Returns the steps of a replay, each with its moment, and adds them to `shown`. `block` is the one that the replay has
+ * made, if it can be read.
+ * @type {(replay: Replay, steps: Step[], block?: Block, shown?: ShownSoFar) => (Step & { moment: Moment })[]}
+ */
+export function withMoments(replay, steps, block, shown = new ShownSoFar()) {
     const [{ from: actor, polls = [] }] = replay.own;
-    const ranked = [...polls].sort((one, other) => contradictions(one, replay) - contradictions(other, replay));
-    const past = new Past(ranked, actor, reached);
+    shown.advanceTo(replay);
+    const past = new Past(polls, actor, shown);
 
     // A later poll may have blocks that the next replays will make.
-    for (const [name, { height }] of Object.entries(polls[0].nodes)) if (height != null) past.update(name, { height });
+    for (const name of Object.keys(past.moment.nodes)) past.update(name, { height: polls[0].nodes[name]?.height });
     if (replay.kind === 'round') beginRound(past, replay, block);
     else beginRecovery(past, replay);
 
@@ -42,8 +87,8 @@ export function withMoments(replay, steps, block, reached = new Map()) {
         for (const message of step.messages) followHeight(past, message);
         if (step.name === 'COMMIT') past.update(actor, { waiting: 0 });
         if (!step.messages.length) endWithoutDecision(past, replay);
-        for (const [name, { height }] of Object.entries(past.moment.nodes)) if (height != null) reached.set(name, height);
-        return { ...step, moment: structuredClone(past.moment) };
+        for (const [name, { height }] of Object.entries(past.moment.nodes)) if (height != null) shown.heights.set(name, height);
+        return { ...step, text: step.text + outdatedReports(past, step), moment: structuredClone(past.moment) };
     });
 }
 
@@ -53,22 +98,23 @@ class Past {
     silent = new Set();
 
     /**
-     * @param {Moment[]} polls The first one fits the replay best.
+     * @param {Moment[]} polls Those around the first message, which have the heights and the logs.
      * @param {string} actor The node that has begun the replay.
-     * @param {Map<string, number>} reached
+     * @param {ShownSoFar} shown
      */
-    constructor(polls, actor, reached) {
-        this.reached = reached;
+    constructor(polls, actor, shown) {
+        this.shown = shown;
         this.polls = polls;
         this.actor = actor;
-        this.moment = structuredClone(polls[0]);
+        this.moment = structuredClone(shown.cluster);
     }
 
     /** @type {(name: string, facts: Partial<Moment['nodes'][string]>) => void} */
     update(name, facts) {
         if (!(name in this.moment.nodes)) return;
         const node = Object.assign(this.moment.nodes[name], facts);
-        if (this.reached.has(name)) node.height = Math.max(node.height ?? 0, this.reached.get(name) ?? 0);
+        const reached = this.shown.heights.get(name);
+        if (reached != null) node.height = Math.max(node.height ?? 0, reached);
     }
 
     /** @param {string} name */
@@ -90,38 +136,34 @@ class Past {
     }
 
     /**
-     * Shows why the actor has not reached a peer. If no poll has a reason, the link gets the state `otherwise`.
-     * @type {(peer: string, otherwise: Moment['links'][string], polls?: Moment[]) => void}
+     * Shows a peer that has not answered a request. If it is off only in the later poll, it may have answered before that.
+     * @param {string} peer
      */
-    lose(peer, otherwise, polls = this.polls) {
-        const link = linkName(this.actor, peer);
-        const poll = polls.find(({ nodes, links }) => nodes[this.actor]?.up && links[link] && links[link] !== 'up');
-        if (!poll && otherwise === 'up') return this.connect(peer);
-
-        this.#setLink(peer, poll?.links[link] ?? otherwise);
-        if (poll && !poll.nodes[peer].up) this.turnOff(peer);
+    miss(peer) {
+        if (this.shown.cluster.links[linkName(this.actor, peer)] === 'up') this.connect(peer);
+        else this.lose(peer);
     }
 
-    /** @param {string} name */
-    turnOff(name) {
-        const { nodes, links } = this.moment;
-        this.update(name, { up: false });
-        for (const other of Object.keys(nodes)) if (links[linkName(name, other)] === 'up') links[linkName(name, other)] = 'down';
+    /**
+     * Shows why the actor has no link to a peer. The next replays keep that reason.
+     * @param {string} peer
+     */
+    lose(peer) {
+        const { poll, cluster } = this.shown;
+        const link = linkName(this.actor, peer);
+        if (!(link in poll.links)) return;
+
+        // After a heal or a revival, the nodes need a moment to connect.
+        this.#setLink(peer, poll.links[link] === 'cut' ? 'cut' : 'down');
+        if (poll.links[link] === 'cut') cluster.links[link] = 'cut';
+        if (!poll.nodes[peer].up) for (const moment of [this.moment, cluster]) turnOff(moment, peer);
     }
 }
 
-/**
- * Counts the links of a poll that are down although they have carried an answer, or up although the proposer has left
- * them out.
- * @type {(poll: Moment, replay: Replay) => number}
- */
-function contradictions({ links }, { kind, own, answers, voters }) {
-    const [{ from: actor }] = own;
-    return voters.filter((voter) => {
-        const isUp = links[linkName(actor, voter)] === 'up';
-        if (answers.some(({ from }) => from === voter)) return !isUp;
-        return isUp && kind === 'round' && !own.some(({ to }) => to === voter);
-    }).length;
+/** @type {(moment: Moment, name: string) => void} */
+function turnOff({ nodes, links }, name) {
+    if (name in nodes) nodes[name].up = false;
+    for (const other of Object.keys(nodes)) if (links[linkName(name, other)] === 'up') links[linkName(name, other)] = 'down';
 }
 
 /** @type {(past: Past, round: Replay, block?: Block) => void} */
@@ -136,6 +178,7 @@ function beginRound(past, round, block) {
         const [first] = round.answers.filter(({ from }) => from === name).sort((one, other) => one.number - other.number);
         if (first) followHeight(past, first);
         if (first) past.connect(name);
+        else if (name !== leader && round.voters.includes(name) && !round.own.some(({ to }) => to === name)) past.lose(name);
         past.update(name, { waiting: logOf(past, name, round, block) });
     }
 }
@@ -161,10 +204,13 @@ function logOf(past, name, { own, answers }, block) {
 }
 
 /**
- * Returns the length of a node's log in the first poll that has found the node at its present height.
+ * Returns the length of a node's log in the first poll that has found the node at its present height. A node that is off
+ * keeps its height while blocks settle its log, so the last poll counts.
  * @type {(past: Past, name: string) => number}
  */
 function polledLog(past, name) {
+    const last = past.shown.poll.nodes[name];
+    if (!last.up) return last.waiting;
     return past.polls.find(({ nodes }) => nodes[name]?.height === past.heightOf(name))?.nodes[name].waiting ?? 0;
 }
 
@@ -172,7 +218,9 @@ function polledLog(past, name) {
 function beginRecovery(past, { own, answers }) {
     const [download] = named(own, 'R_BLOCKS_REQ');
     const reports = named(answers, 'R_ACK');
-    const height = download ? Number(download.height) - 1 : Math.min(past.heightOf(past.actor), ...reports.map(({ last = 0 }) => last));
+    // A node that was off when the page was opened has its first height in the later poll.
+    const polled = past.moment.nodes[past.actor]?.height ?? past.shown.poll.nodes[past.actor]?.height ?? 0;
+    const height = download ? Number(download.height) - 1 : Math.min(polled, ...reports.map(({ last = 0 }) => last));
     past.update(past.actor, { up: true, height });
     for (const report of reports) followHeight(past, report);
 
@@ -192,6 +240,15 @@ function followHeight(past, { name, from, why, height = 1, last = 0 }) {
     else if (['PROMISE', 'ACCEPTED', 'NACK'].includes(name)) past.update(from, { height: height - 1 });
 }
 
+/**
+ * Returns a sentence for each node that has reported its height just before a block that an earlier replay has shown.
+ * @type {(past: Past, step: Step) => string}
+ */
+function outdatedReports(past, { messages }) {
+    const outdated = named(messages, 'R_ACK').filter(({ from, last = 0 }) => last < past.heightOf(from));
+    return outdated.map(({ from }) => ` Meanwhile, ${from} has reached height ${past.heightOf(from)}.`).join('');
+}
+
 /** @type {(past: Past, replay: Replay, step: Step) => void} */
 function followLinks(past, replay, { name, messages }) {
     const withoutAnswer = unanswered(replay);
@@ -202,9 +259,8 @@ function followLinks(past, replay, { name, messages }) {
         if (from !== past.actor) {
             past.connect(from);
         } else if (lost || (withoutAnswer.includes(message) && !isAnswered)) {
-            if (lost) past.turnOff(to);
-            // A node that is off in a later poll may have answered before it was killed.
-            else past.lose(to, 'up', past.polls.slice(0, 1));
+            if (lost) turnOff(past.moment, to);
+            else past.miss(to);
             past.silent.add(to);
         } else if (!past.silent.has(to) || (name !== 'COMMIT' && name !== 'IDLE')) {
             past.connect(to);
@@ -214,7 +270,7 @@ function followLinks(past, replay, { name, messages }) {
     // A proposer asks every voter that it can reach.
     if (name !== 'PREPARE' && name !== 'ACCEPT') return;
     const unasked = replay.voters.filter((voter) => voter !== past.actor && !messages.some(({ to }) => to === voter));
-    for (const voter of unasked) past.lose(voter, 'down');
+    for (const voter of unasked) past.lose(voter);
 }
 
 /** @type {(past: Past, round: Replay) => void} */
@@ -222,5 +278,5 @@ function endWithoutDecision(past, { answers, rival, isCutShort }) {
     if (answers.some(endsBallot)) return;
 
     if (rival) named(rival.own, 'COMMIT').forEach((commit) => followHeight(past, commit));
-    else if (isCutShort) past.turnOff(past.actor);
+    else if (isCutShort) turnOff(past.moment, past.actor);
 }

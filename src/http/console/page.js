@@ -55,11 +55,13 @@ async function show() {
 
     // The tour needs no rights, and its own bank counts in whole numbers.
     if (named === 'tour') countIn(null);
-    const rights = named === 'tour' ? null : await keepTrying(root, () => signedIn(root, named));
-    if (!root.isConnected || (named !== 'tour' && !rights)) return;
+    const user = named === 'tour' ? {} : await keepTrying(root, () => signedIn(root, named));
+    if (!root.isConnected || !user) return;
+
+    const { rights } = user;
     if (rights) showRecoveredOrders(document.getElementById('unresolved'), { rights, site });
 
-    const name = named || firstPage(rights);
+    const name = named || (rights ? firstPage(rights) : 'watch');
     for (const link of document.querySelectorAll('nav a')) link.ariaCurrent = link.hash === `#/${name}` ? 'page' : null;
     const page = (name === 'accounts' && isUuid(rest) && customer) || (rest && DETAILS.get(name)) || PAGES.get(name);
     document.title = `${document.querySelector('nav [aria-current]')?.textContent ?? 'Search'} · PAXOS-Banking`;
@@ -68,7 +70,17 @@ async function show() {
     if (rest && rights && worksAtCounter(visit)) {
         root.before(el('a', { class: 'button back', href: '#/counter' }, 'Back to the counter'));
     }
-    close = page(root, visit) ?? close;
+    close = page(root, visit, () => rightsOfOpenView(root)) ?? close;
+}
+
+/** Asks again for the permissions that were missing when a view opened. Returns nothing while no node can report them. */
+async function rightsOfOpenView(root) {
+    const rights = await ask('/v1/rights').catch(() => undefined);
+    if (!rights || !root.isConnected) return undefined;
+
+    applyRights(rights);
+    showRecoveredOrders(document.getElementById('unresolved'), { rights, site });
+    return rights;
 }
 
 /** Returns the view for an address that names none. A demo without a shop has nothing to show on Today. */
@@ -109,18 +121,47 @@ async function checkOrigin() {
     isOriginChecked = true;
 }
 
-/** Returns the permissions of the user, or null if a token is needed first. */
+/**
+ * Returns the user, or null if a token is needed first. The user's `rights` have the units, without which no amount can be
+ * read or typed. Only Watch opens without them, because it shows why no node is ready, and restarts those of a demo.
+ */
 async function signedIn(root, named) {
     await checkOrigin();
-    const rights = await ask('/v1/rights').catch((error) => {
+
+    let rights;
+    try {
+        rights = await ask('/v1/rights');
+    } catch (error) {
+        if (error.status === 503 && (named === 'watch' || (demo && !named))) {
+            put(root);
+            return {};
+        }
         if (error.status !== 401) throw error;
+
         put(root, signIn(token.get() && error.message));
+        applyRights(null);
         return null;
-    });
+    }
+    applyRights(rights);
+
+    const learn = async () => {
+        // Only the views with sales figures need the names.
+        if (!named || ['today', 'shops', 'report'].includes(named)) sites = Object.keys(await readOwnSite());
+        await configureTill(rights, site);
+    };
+    // The nodes of a demo may just have been killed, and Watch needs none of this.
+    if (demo && !named) await Promise.race([learn().catch(() => {}), sleep(DEMO_PATIENCE_MS)]);
+    else if (named !== 'watch') await learn();
+    put(root);
+    return { rights };
+}
+
+/** Fits the header and the units to the permissions of the user, which are null until she has signed in. */
+function applyRights(rights) {
     if (!demo) put(document.getElementById('who'), rights?.client && [`${rights.client} `, el('button', { click: signOut }, 'Sign out')]);
     for (const control of [searchForm, ...document.querySelectorAll('nav')]) control.hidden = !rights;
     document.body.toggleAttribute('data-cashier', Boolean(rights && isCashier(rights)));
-    if (!rights) return null;
+    if (!rights) return;
 
     // Any other token can do too much to be left on a device.
     if (wantsRemembering && rights.till) token.remember();
@@ -129,17 +170,6 @@ async function signedIn(root, named) {
     for (const link of document.querySelectorAll('nav a')) link.hidden = !mayUse(rights, link.hash.slice(2));
     searchForm.hidden = !readsAny(rights);
     countIn(rights);
-
-    const learn = async () => {
-        // Only the views with sales figures need the names.
-        if (!named || ['today', 'shops', 'report'].includes(named)) sites = Object.keys(await readOwnSite());
-        await configureTill(rights, site);
-    };
-    // Watch must also work while no node of the demo is running, because it has the buttons that restart them.
-    if (demo && !named) await Promise.race([learn().catch(() => {}), sleep(DEMO_PATIENCE_MS)]);
-    else if (named !== 'watch') await learn();
-    put(root);
-    return rights;
 }
 
 const signOuts = new BroadcastChannel(storageKey('sign-out'));

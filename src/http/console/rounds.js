@@ -24,6 +24,7 @@
  * @property {string} [cause]
  * @property {boolean} [lost]
  * @property {import('./moments.js').Moment[]} [polls] The cluster before and after the poll that has brought the message.
+ * @property {number} [look] The number of that poll.
  */
 
 /**

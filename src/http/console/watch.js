@@ -3,8 +3,8 @@
 import { ask, Failed } from './ask.js';
 import { Bank } from './bank.js';
 import { consoleOf, FIRST_SITE } from './demo.js';
-import { count, el, list, put, released, sleep } from './dom.js';
-import { linkName, withMoments } from './moments.js';
+import { count, el, list, pause, put, released, sleep } from './dom.js';
+import { linkName, ShownSoFar, withMoments } from './moments.js';
 import { narrate } from './narration.js';
 import { outage } from './outage.js';
 import { letThemPay, overspendButton, payForm } from './pay.js';
@@ -17,6 +17,13 @@ const LOOK_MS = 700;
 
 /** A replay that begins this soon after a click is its result, and is brought onto the screen. */
 const RESULT_WITHIN_MS = 6000;
+
+/** Returns the state of a node that runs. In a demo, one that has just been revived does not respond yet. */
+function stateOf(name, nodes) {
+    const { state } = nodes[name];
+    if (state === 'unreachable') return 'not responding';
+    return state === 'ready' && isCutOff(name, nodes) ? 'offline' : STATES[state];
+}
 
 /** What a node does, or waits for. */
 function doing(name, node, nodes) {
@@ -40,13 +47,13 @@ let paused;
 /** Returns the parts of the view that can outlive a visit. `clicked_ms` is the time of a click that awaits its replay. */
 function sessionOf(rights) {
     const reader = JSON.stringify(rights);
-    if (paused?.reader === reader) return paused;
+    if (paused && paused.reader === reader) return paused;
 
     const [scene, player] = [new Scene(), new Player()];
     scene.stage.append(player.buttons);
     scene.talk.append(player.backlog);
     const theatre = el('div', { class: 'watch' }, scene.stage, scene.talk);
-    return { reader, bank: new Bank(), scene, player, theatre, finished: [], reached: new Map(), clicked_ms: 0 };
+    return { reader, bank: new Bank(), scene, player, theatre, finished: [], shown: new ShownSoFar(), clicked_ms: 0 };
 }
 
 /** Returns the function that plays a replay when its turn comes. */
@@ -55,7 +62,7 @@ function showOf(replay, session) {
     const story = narrate(replay);
     // The list of blocks may move on before the replay's turn.
     const block = bank.blocks.find(({ height }) => height === story.height);
-    const steps = withMoments(replay, story.steps, block, session.reached);
+    const steps = withMoments(replay, story.steps, block, session.shown);
 
     return async () => {
         if (Date.now() < session.clicked_ms + RESULT_WITHIN_MS) theatre.scrollIntoView({ block: 'nearest' });
@@ -66,20 +73,26 @@ function showOf(replay, session) {
     };
 }
 
-/** Opens the page in `root`, and returns what closes it. */
-export function watch(root, { rights, demo, site }) {
+/**
+ * Opens the page in `root`, and returns what closes it. Without `rights`, the units are unknown, so the page has no amounts
+ * until `readRights` returns them.
+ */
+export function watch(root, { rights, demo, site }, readRights) {
     const session = sessionOf(rights);
     const { bank, scene, player, theatre, finished } = session;
     const others = el('div');
-    let [open, standing] = [true, null];
+    let open = true;
     const noteClick = () => { session.clicked_ms = Date.now(); };
 
+    const readStanding = async () => {
+        const standing = demo ? await ask('/demo') : undefined;
+        // The console of a killed site can show nothing, not even the button that brings the site back.
+        if (demo && site !== FIRST_SITE && !standing.running.includes(site)) location.replace(consoleOf(FIRST_SITE, 'watch'));
+        return standing;
+    };
     const look = async () => {
         const answers = await troubled(async () => {
-            if (demo) standing = await ask('/demo');
-            // The console of a killed site can show nothing, not even the button that brings the site back.
-            if (demo && site !== FIRST_SITE && !standing.running.includes(site)) location.replace(consoleOf(FIRST_SITE, 'watch'));
-            if (await bank.look(standing)) player.reportGap();
+            if (await bank.look(readStanding, Boolean(rights))) player.reportGap();
         }, demo && 'The demo has ended. Start it again, and open the address that it prints.');
         // Without an answer, the page is outdated and its buttons would do nothing.
         root.inert = !answers;
@@ -88,7 +101,7 @@ export function watch(root, { rights, demo, site }) {
         put(others, otherSites(bank.nodes));
 
         // Only a node that has lost its store starts again below a height that it had.
-        for (const name of bank.names) if (bank.nodes[name].state === 'baby') session.reached.delete(name);
+        for (const name of bank.names) if (bank.nodes[name].state === 'baby') session.shown.heights.delete(name);
 
         // The messages can be newer than the heights, which tell what blocks are read.
         finished.push(...bank.recording.take(performance.now()));
@@ -107,14 +120,14 @@ export function watch(root, { rights, demo, site }) {
             const [text, action] = up ? [`Kill ${name}`, 'kill'] : [`Bring ${name} back`, 'revive'];
             return {
                 name,
-                state: node.state === 'ready' && isCutOff(name, bank.nodes) ? 'offline' : STATES[node.state],
+                state: stateOf(name, bank.nodes),
                 says: bank.canSpend(name) + doing(name, node, bank.nodes),
                 log: bank.log(name).slice(0, SHOWN_MAX),
-                actions: standing ? [{ id: `power-${name}`, text, act: () => order(`/demo/nodes/${name}/${action}`) }] : [],
+                actions: demo ? [{ id: `power-${name}`, text, act: () => order(`/demo/nodes/${name}/${action}`) }] : [],
             };
         });
         const toggle = (ends) => order(`/demo/links/${ends.join('/')}/${moment.links[linkName(...ends)] === 'cut' ? 'heal' : 'cut'}`);
-        return { moment, homes, blocks: bank.blocks, toggle: standing && toggle };
+        return { moment, homes, blocks: bank.blocks, toggle: demo && toggle };
     };
 
     /** Returns true if a node has no majority, which may be the real reason for its refusal. */
@@ -141,22 +154,38 @@ export function watch(root, { rights, demo, site }) {
             if (!document.hidden && open) await what();
         }
     };
+    const layOut = () => {
+        // A replay must not scroll the refusal away.
+        const onRefusal = () => { session.clicked_ms = 0; };
+        const mayPay = rights?.debit.length > 0 && !isCashier(rights);
+        const listeners = { onPay: noteClick, onApproval: (entry) => bank.noteApproval(entry), onRefusal };
+        const form = mayPay && payForm(payers(rights, bank.names), bank.names, { rights, site, demo, absenceOf, lacksMajority, ...listeners });
+        const hasExamples = demo && mayPay;
+
+        root.classList.add('first');
+        put(root,
+            el('h1', {}, 'Paxos, live'), intro(demo), form && form.element,
+            !rights && el('p', { class: 'notice' }, 'No node is ready. Payments and amounts appear when one is.'),
+            theatre, hasExamples && el('p', { class: 'actions' }, overspendButton(bank, form), letThemPay(bank, again)),
+            scene.homes, hasExamples && outage(), others, rights && readsAll(rights) && scene.chain);
+        scene.revealStep();
+        scene.reopenBlock();
+    };
+    const awaitRights = async () => {
+        while (open && !rights) {
+            await pause(LOOK_MS);
+            if (open && Object.values(bank.nodes).some((node) => node.state === 'ready')) rights = await readRights();
+        }
+        session.reader = JSON.stringify(rights);
+        if (open) layOut();
+    };
     (async () => {
         await look();
         if (!open) return;
-        // A replay must not scroll the refusal away.
-        const onRefusal = () => { session.clicked_ms = 0; };
-        const mayPay = rights.debit.length > 0 && !isCashier(rights);
-        const listeners = { onPay: noteClick, onApproval: (entry) => bank.noteApproval(entry), onRefusal };
-        const form = mayPay && payForm(payers(rights, bank.names), bank.names, { rights, site, demo, absenceOf, lacksMajority, ...listeners });
-        root.classList.add('first');
-        put(root,
-            el('h1', {}, 'Paxos, live'), intro(demo), form && form.element, theatre,
-            demo && el('p', { class: 'actions' }, overspendButton(bank, form), letThemPay(bank, again)),
-            scene.homes, demo && outage(), others, readsAll(rights) && scene.chain);
-        scene.revealStep();
-        scene.reopenBlock();
+
+        layOut();
         again(LOOK_MS, look);
+        if (!rights) await awaitRights();
     })();
     return () => {
         open = false;

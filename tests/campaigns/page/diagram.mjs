@@ -31,6 +31,39 @@ export function checkHeights(replays) {
     }
 }
 
+/** Returns the nodes that a diagram shows as off, and the links that it shows as cut. */
+const faultsIn = ({ nodes, links }) => [
+    ...Object.keys(nodes).filter((node) => !nodes[node].up),
+    ...Object.keys(links).filter((link) => links[link] === 'cut'),
+];
+
+/** Checks replays that have happened while exactly these nodes were off, and these links were cut. */
+export function checkFaults(replays, faults) {
+    for (const { title, steps } of replays) {
+        for (const [, text, diagram] of steps) {
+            const [drawn, place] = [faultsIn(diagram), `in "${text}" of "${title}": ${JSON.stringify(diagram)}`];
+            assert.ok(drawn.every((fault) => faults.includes(fault)), `a repaired fault is drawn ${place}`);
+
+            const [, actor, peers] = /(\w) (?:asks|proposes|must propose).*It cannot reach ([^.]+)\./.exec(text) ?? [];
+            const reasons = peers ? namesIn(peers).flatMap((peer) => [peer, [actor, peer].sort().join(' ')]) : [];
+            assert.ok(reasons.every((one) => !faults.includes(one) || drawn.includes(one)), `the reason is missing ${place}`);
+        }
+    }
+}
+
+/** Checks replays that have begun after the first of some faults was repaired. The last one has begun after all were. */
+export function checkRepairs(replays, [, ...later]) {
+    let left = later;
+    for (const { title, steps } of replays) {
+        for (const [, text, diagram] of steps) {
+            const drawn = faultsIn(diagram);
+            assert.ok(drawn.every((fault) => left.includes(fault)), `${drawn} came back in "${text}" of "${title}"`);
+            left = drawn;
+        }
+    }
+    assert.deepEqual(left, []);
+}
+
 /** Checks the steps of one replay, each of which is its name, its text and its diagram. */
 export function checkDiagrams({ title, steps }) {
     const words = steps.map(([, text]) => text).join(' ');
@@ -64,7 +97,8 @@ export function checkDiagrams({ title, steps }) {
             [/(\w) went off/g, (node) => assert.ok(!nodes[node].up)],
             [/(\w) is at height (\d+)/g, (node, height) => {
                 talks(node);
-                assert.equal(nodes[node].height, Number(height));
+                const [, later = height] = new RegExp(`${node} has reached height (\\d+)`).exec(text) ?? [];
+                assert.equal(nodes[node].height, Number(later));
             }],
             [/(\w) sends blocks? \d+/g, talks],
         ];

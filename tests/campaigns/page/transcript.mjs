@@ -156,6 +156,9 @@ class Reader {
                 this.tell({ name: 'R_ACK', from, to, last }, ({ at_ms }) => at_ms > since - 100);
             }
         })],
+        [/^Meanwhile, (\w) has reached height (\d+)/, (from, height) => {
+            assert.ok(this.all.some((one) => one.from === from && Math.max(one.height ?? 0, one.last ?? 0) >= Number(height)));
+        }],
         [/^(\w) asks (\w) for blocks? (\d+)(?: to (\d+))?/, (from, to, height, last = height) => {
             this.tell({ name: 'R_BLOCKS_REQ', from, to, height, last });
         }],

@@ -4,18 +4,19 @@ import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { after, test } from 'node:test';
 
+import { ShownSoFar, withMoments } from '../../../src/http/console/moments.js';
 import { narrate } from '../../../src/http/console/narration.js';
 import { Recording } from '../../../src/http/console/rounds.js';
 import { close, demo, get, open, post, says, shoot } from './bank.mjs';
 import { SOURCE } from './checkout.mjs';
 import { audit, fill, look, nextStep, PHONE, press, until } from './clerk.mjs';
-import { checkDiagrams, checkHeights, readDiagram } from './diagram.mjs';
+import { checkDiagrams, checkFaults, checkHeights, checkRepairs, readDiagram } from './diagram.mjs';
 import { Transcript } from './transcript.mjs';
 
 after(close);
 
 const NODES = ['A', 'B', 'C'];
-const LINKS = ['A/B', 'A/C', 'B/C'];
+const LINKS = ['A B', 'A C', 'B C'];
 
 const home = (page, name) => page.locator(`.home[data-node="${name}"]`);
 const step = (page) => page.locator('.round .now');
@@ -78,7 +79,7 @@ function random(seed) {
     };
 }
 
-test('the words of each replay agree with the real messages and with its diagrams, through refusals, cuts, revivals and reloads', async (test) => {
+test('the words of each replay agree with the real messages and with its diagrams, through refusals, cuts, heals, revivals and reloads', async (test) => {
     const seed = Number(process.env.SEED ?? 1);
     const draw = random(seed);
     const { at } = await demo(test);
@@ -127,30 +128,59 @@ test('the words of each replay agree with the real messages and with its diagram
         }).catch((error) => assert.fail(`SEED=${seed}: ${error.message}\nNot replayed: ${JSON.stringify(untold)}`));
     };
 
+    const replaysOf = async (act) => {
+        const { length } = await readReplays();
+        await act();
+        await rest();
+        return (await readReplays()).slice(length);
+    };
+
+    // A fault is a node that is off, such as `A`, or a link that is cut, such as `A B`.
+    const order = (fault, ofNode, ofLink) => {
+        return post(at, NODES.includes(fault) ? `/demo/nodes/${fault}/${ofNode}` : `/demo/links/${fault.replace(' ', '/')}/${ofLink}`);
+    };
+    const outage = async (faults, during, afterwards) => {
+        for (const fault of faults) await order(fault, 'kill', 'cut');
+        checkFaults(await replaysOf(during), faults);
+
+        checkRepairs(await replaysOf(async () => {
+            for (const fault of faults) {
+                await order(fault, 'revive', 'heal');
+                // The next repair falls before or after the page's next look.
+                if (fault !== faults.at(-1) && draw(2)) await page.waitForResponse('**/page/now.json');
+            }
+            await afterwards?.();
+            await post(at, '/v1/transfers?wait=settled', { from: NODES[draw(3)], to: 'float@A', amount: 1 });
+        }), faults);
+    };
+    const othersThan = (node) => NODES.filter((other) => other !== node);
+    const payEverywhere = async () => {
+        for (const node of NODES) await (draw(2) ? payAndRefuse(node) : transfer(node, 1000));
+    };
+
     const scenes = {
         payment: (node) => transfer(node, 1 + draw(9)),
         refusal: (node) => transfer(node, 1000),
         race: () => Promise.all(NODES.map(payAndRefuse)),
-        async cut(node) {
-            const links = LINKS.filter((link) => link.includes(node)).slice(draw(4) ? 0 : 1);
-            for (const link of links) await post(at, `/demo/links/${link}/cut`);
-            for (const other of NODES) await (draw(2) ? payAndRefuse(other) : transfer(other, 1000));
-            await rest();
-            for (const link of links) await post(at, `/demo/links/${link}/heal`);
-        },
-        async revival(node) {
-            await post(at, `/demo/nodes/${node}/kill`);
+        cut: (node) => outage(LINKS.filter((link) => link.includes(node)), payEverywhere),
+        // No message of the round after this heal tells the state of the link.
+        heal: (node) => outage([othersThan(node).join(' ')], payEverywhere, () => transfer(node, 1000)),
+        revival: (node) => outage([node], async () => {
             // The last round has votes of the killed node, which the new page cannot read.
             if (draw(3)) await reload();
-            await payAndRefuse(NODES.filter((other) => other !== node)[draw(2)]);
-            await rest();
-            await post(at, `/demo/nodes/${node}/revive`);
-            await transfer(node, 1000);
-        },
+            await payAndRefuse(othersThan(node)[draw(2)]);
+        }, () => transfer(node, 1000)),
+        twoRevivals: (node) => outage(othersThan(node), async () => {
+            await transfer(node, 1 + draw(9));
+            for (const other of othersThan(node)) await page.locator(`.home.off[data-node=${other}]`).waitFor();
+        }, () => transfer(node, 1000)),
     };
 
-    // Each scene comes three times, in a random order.
-    const names = Object.keys(scenes).flatMap((name) => [name, name, name]);
+    // The transcript recognises a restart only if it has the node's earlier messages.
+    await rest();
+
+    // Each scene comes two or three times, in a random order.
+    const names = [...Object.keys(scenes), ...Object.keys(scenes), 'race', 'cut', 'revival'];
     while (names.length) {
         await scenes[names.splice(draw(names.length), 1)[0]](NODES[draw(3)]);
         await rest();
@@ -206,6 +236,59 @@ test('a node that is killed just after a payment shows that payment in its log',
     await page.unrouteAll({ behavior: 'ignoreErrors' });
 });
 
+test('the log of a killed node loses a payment that a block has got since the last look', async (test) => {
+    const { at } = await demo(test);
+    for (const other of ['A', 'B']) await post(at, `/demo/links/${other}/C/cut`);
+    const page = await open(test, at);
+    await post(at, '/v1/transfers', { from: 'C', to: 'A', amount: 7 });
+    await says(home(page, 'C').locator('.log'), 'C → A 7');
+
+    const { promise: killed, resolve } = Promise.withResolvers();
+    await new Promise((held) => {
+        page.route('**/page/now.json*', (route) => {
+            held();
+            return killed.then(() => route.continue());
+        });
+    });
+    for (const other of ['A', 'B']) await post(at, `/demo/links/${other}/C/heal`);
+    await until(async () => (await get(at, '/v1/status')).nodes.A.height === 1);
+    await post(at, '/demo/nodes/C/kill');
+    resolve();
+
+    await page.getByRole('button', { name: /^Block 1/ }).waitFor();
+    assert.equal(await page.locator('.home.off[data-node=C] .log').textContent(), '');
+    await says(page.locator('.stage .replay'), 'Now');
+    assert.equal((await page.evaluate(readDiagram)).nodes.C.log, 0);
+    await page.unrouteAll({ behavior: 'ignoreErrors' });
+});
+
+test('without the unit, only Watch opens, and it has no amounts until a node reports the unit', async (test) => {
+    const { at } = await demo(test, '--retail');
+    const error = { code: 'timed_out', message: 'No node has answered.', next_step: 'repeat' };
+    const page = await open(test, `${at}/#/tour`);
+    await page.route('**/v1/rights', (route) => route.fulfill({ status: 503, json: { error } }));
+
+    await page.goto(`${at}/#/accounts/card-1001@A`);
+    await says(page.locator('main'), /^No node has answered\. Trying again…$/);
+
+    await page.goto(`${at}/#/watch`);
+    await says(home(page, 'A'), 'ready');
+    assert.doesNotMatch(await page.locator('main').innerText(), /can spend|Amount|Block \d/);
+
+    for (const name of NODES) await press(page, `Kill ${name}`);
+    await page.locator('.home.off[data-node=C]').waitFor();
+    await page.unroute('**/v1/rights');
+    await page.goto(at);
+    await says(page.locator('.notice'), 'Payments and amounts appear');
+    await look(page, 'watch-without-unit');
+    await audit(page);
+
+    for (const name of NODES) await press(page, `Bring ${name} back`);
+    await says(home(page, 'A'), /A can spend [\d\s]+\.\d\d\sEUR/);
+    await page.getByLabel('Amount (EUR)').waitFor();
+    assert.equal(await page.getByText('Payments and amounts appear').count(), 0);
+});
+
 test('a ballot without votes has failed, even if its proposer passes on the same block of the winner', () => {
     const own = ['ACCEPT', 'COMMIT'].flatMap((name) => ['B', 'C'].map((to) => ({ name, from: 'A', to, hash: 'same' })));
     const refusals = ['B', 'C'].map((from) => ({ name: 'NACK', from, to: 'A', why: 'outbid', promised: '7.C' }));
@@ -217,6 +300,18 @@ test('a ballot without votes has failed, even if its proposer passes on the same
     const [{ title, steps }] = recording.take(0).map(narrate);
     assert.equal(title, 'how ballot 6.A failed');
     assert.deepEqual(steps.map(({ name }) => name), ['ACCEPT', 'NACK', 'No decision']);
+});
+
+test('a height that was reported just before an earlier replay’s block is marked as outdated', () => {
+    const node = { up: true, height: 8, waiting: 0 };
+    const polls = [{ nodes: { A: node, B: node, C: node }, links: { 'A B': 'up', 'A C': 'up', 'B C': 'up' } }];
+    const own = [{ name: 'RECONCILE_REQUEST', from: 'B', to: 'C', polls }];
+    const replay = { kind: 'recovery', own, answers: [{ name: 'R_ACK', from: 'C', to: 'B', last: 8 }], voters: NODES };
+    const shown = new ShownSoFar();
+    shown.heights.set('C', 9);
+
+    const { text, moment } = withMoments(replay, narrate(replay).steps, undefined, shown).at(-1);
+    assert.deepEqual([text, moment.nodes.C.height], ['C is at height 8. Meanwhile, C has reached height 9.', 9]);
 });
 
 test('a ballot without a rival has failed because its proposer went off, or got no majority', () => {
