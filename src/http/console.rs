@@ -64,6 +64,7 @@ const FILES: &[(&str, &str, &str)] = &[
     ("counter/recovery.js", SCRIPT, include_str!("console/counter/recovery.js")),
     ("counter/refunded.js", SCRIPT, include_str!("console/counter/refunded.js")),
     ("counter/refunds.js", SCRIPT, include_str!("console/counter/refunds.js")),
+    ("counter/repaid.js", SCRIPT, include_str!("console/counter/repaid.js")),
     ("counter/results.js", SCRIPT, include_str!("console/counter/results.js")),
     ("counter/scanner.js", SCRIPT, include_str!("console/counter/scanner.js")),
     ("counter/script.js", SCRIPT, include_str!("console/counter/script.js")),

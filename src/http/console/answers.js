@@ -4,7 +4,7 @@
 /**
  * `paid` also stands for any other approval. With `open`, the console may say neither that the order is paid, nor that it is not.
  * @typedef {{ verdict: 'paid' | 'not_paid' | 'open', nextStep: string }} Reading
- * @typedef {{ outcome?: unknown, next_step?: string, error?: { next_step?: string } } | null | undefined} Body
+ * @typedef {{ outcome?: unknown, next_step?: string, error?: { code?: string, next_step?: string } } | null | undefined} Body
  */
 
 const STEPS = ['final', 'repeat', 'new_id', 'other_node', 'person'];
@@ -43,6 +43,13 @@ export function classify(status, body, isInDoubt) {
  * @type {(status: number, body: Body, isInDoubt: boolean) => boolean}
  */
 export const isDenial = (status, body, isInDoubt) => !isInDoubt && [401, 403].includes(status) && body?.error?.next_step === 'person';
+
+/**
+ * Returns true if an order names a site that does not exist, so that no attempt was sent anywhere. An offline node cannot
+ * rule out a new site, which an earlier attempt may have reached.
+ * @type {(body: Body, isInDoubt: boolean) => boolean}
+ */
+export const lacksSite = (body, isInDoubt) => body?.error?.code === 'unknown_node' && (!isInDoubt || body.error.next_step === 'final');
 
 /**
  * Returns true if the node has passed the first attempt of a change on to no site, so that nothing was changed.

@@ -165,6 +165,8 @@ interface Outcome {
     may_be_charged?: boolean;
     may_be_swept?: boolean;
     refill_moved_to?: string;
+    /** The part of a load that has repaid a debt. The console adds this field. */
+    repaid_text?: string;
     swept?: { id: string; amount_text: string }[];
 }
 
@@ -196,6 +198,7 @@ interface AccountSchedule {
 
 interface Balance extends Answer, AccountSchedule, AccountCondition {
     available_text: string;
+    can_spend_text?: string;
     total_text: string;
     held_text: string;
     owed_text?: string;
@@ -293,8 +296,8 @@ interface Csv {
     /** The beginning of the file's name, if that differs. The filters and the days follow. */
     name?: string;
     parameters: (values: Record<string, string>) => Promise<Record<string, string>>;
-    /** Selects rows by their cells, where the API has no such filter. */
-    isWanted?: (row: Record<string, string>) => boolean;
+    /** Returns a test that selects rows by their cells, if the API has no filter for one of the values. */
+    rowFilter?: (values: Record<string, string>) => ((row: Record<string, string>) => boolean) | undefined;
 }
 
 /** A column of a table. On a phone, `title` and `sum` are the first line of a row, and the others follow below. */

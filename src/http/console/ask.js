@@ -1,11 +1,11 @@
 // Requests to the node that serves this page.
 
-import { classify, isDenial, isFromNode } from './answers.js';
+import { classify, isDenial, isFromNode, lacksSite } from './answers.js';
 import { learnTime, nowMs } from './days.js';
 import { el, pause, put, sentence } from './dom.js';
 import { Failed } from './failure.js';
 import { idOf } from './ids.js';
-import { formWords, openWords, plainWords, withoutCommands, withoutFields, withoutRawErrors } from './wording.js';
+import { formWords, NO_ANSWER, openWords, plainWords, withoutCommands, withoutFields, withoutRawErrors } from './wording.js';
 
 export { Failed };
 
@@ -66,7 +66,10 @@ const PATIENCE_MS = 15_000;
 
 const authorization = () => (token.get() ? { Authorization: `Bearer ${token.get()}` } : {});
 
-const NO_ANSWER = 'The node is not responding.';
+const OWN_SITE = '/page/site.json';
+
+/** The time in which a running node reports its own state. */
+const OWN_SITE_WITHIN_MS = 3000;
 
 /** Sends a request. The status is 0 without a response, and `told` is null without JSON. */
 async function exchange(path, body, patience_ms, moreHeaders) {
@@ -81,6 +84,13 @@ async function exchange(path, body, patience_ms, moreHeaders) {
     return { status: response.type === 'opaqueredirect' ? 302 : response.status, told, response };
 }
 
+/** Returns true if an error is due to this site's own node, whichever site it names. A demo's server outlives its node. */
+async function isOwnNodeSilent(status, told) {
+    if (status !== 503 || !['no_node', 'unreachable', 'broken', 'timed_out'].includes(told?.error?.code)) return false;
+    const own = await exchange(OWN_SITE, undefined, OWN_SITE_WITHIN_MS);
+    return own.status === 0 || own.status >= 500 || (own.status === 200 && own.told?.node !== document.body.dataset.site);
+}
+
 /** Returns the failure for a response that is not the wanted one. A proxy's error counts as no response. */
 function failureOf(status, told) {
     if (!isFromNode(told) || !told.error) return new Failed(0, NO_ANSWER);
@@ -92,6 +102,7 @@ function failureOf(status, told) {
 /** Reads, or sends a `body` that is no order. The outcome of a payment that was looked up is an answer, whatever it is. */
 export async function ask(path, body, patience_ms = PATIENCE_MS, headers = {}) {
     const { status, told, response } = await exchange(path, body, patience_ms, headers);
+    if (await isOwnNodeSilent(status, told)) throw new Failed(status, NO_ANSWER, told.error.code);
     if (!(told instanceof Object) || told.error || !(response.ok || isFromNode(told))) throw failureOf(status, told);
     if (response.headers.has('Paxbank-Incomplete')) told.is_outdated = true;
     return told;
@@ -109,13 +120,14 @@ export async function attempt(path, body, isInDoubt, headers = {}) {
     const { status, told } = await exchange(path, body, PATIENCE_MS, { ...headers, 'Paxbank-Sent': nowMs() });
     if (isDenial(status, told, isInDoubt)) throw new Failed(status, plainWords(told.error), 'denied');
 
-    const reading = classify(status, told, isInDoubt);
+    const reading = lacksSite(told, isInDoubt) ? { verdict: 'not_paid', nextStep: 'final' } : classify(status, told, isInDoubt);
     if (reading.verdict === 'paid') return { ...reading, outcome: told };
     if (!isFromNode(told)) return { ...reading, outcome: { reason: { message: NO_ANSWER } } };
 
     // The node's text for an open result may say that nothing was paid, which is true only of this attempt.
     const reason = told.error ?? told.reason ?? {};
-    const message = reading.verdict === 'open' ? openWords(reason, reading.nextStep) : plainWords(reason);
+    const words = reading.verdict === 'open' ? openWords(reason, reading.nextStep) : plainWords(reason);
+    const message = await isOwnNodeSilent(status, told) ? NO_ANSWER : words;
     return { ...reading, outcome: { ...told, reason: { ...reason, message } } };
 }
 

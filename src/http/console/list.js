@@ -137,7 +137,7 @@ export const csvDialect = () => ((1.5).toLocaleString().includes(',') ? 'excel-s
 
 /**
  * Returns a spreadsheet's CSV file with only the wanted rows, which keep their bytes.
- * @type {(file: Blob, isWanted: NonNullable<Csv['isWanted']>) => Promise<Blob>}
+ * @type {(file: Blob, isWanted: (row: Record<string, string>) => boolean) => Promise<Blob>}
  */
 async function withRows(file, isWanted) {
     // Separators and line ends within quotes belong to a cell.
@@ -164,10 +164,11 @@ const scopeOf = (values) => Object.entries(values).filter(([name, value]) => val
  * @param {Csv} csv
  * @param {() => Record<string, string>} values Returns the filters, which name the file. `first` and `last` are days.
  */
-export function downloadButton({ list, name = list, parameters, isWanted }, values, text = 'Download CSV') {
+export function downloadButton({ list, name = list, parameters, rowFilter }, values, text = 'Download CSV') {
     const problem = el('span', { role: 'alert', hidden: true });
     const button = el('button', { click: async () => {
         const chosen = values();
+        const isWanted = rowFilter?.(chosen);
         const days = periodName(chosen.first, list === 'report' ? chosen.last || chosen.first : chosen.last);
         button.disabled = true;
         problem.hidden = true;

@@ -59,6 +59,16 @@ export async function readCondition(account, visit) {
 }
 
 /**
+ * Returns the last entries of an account's statement, the newest first. They include this site's unsettled ones.
+ * @type {(account: string, count?: number) => Promise<StatementEntry[]>}
+ */
+export async function readLastEntries(account, count = 100) {
+    const path = `/v1/accounts/${encodeURIComponent(account)}/statement?count=${count}&unsettled=true&within_ms=1000`;
+    const { unsettled = [], entries } = await ask(path);
+    return [...unsettled, ...entries];
+}
+
+/**
  * Returns a card, followed by the cards that have replaced it, as far as they can be read.
  * @type {(card: string, visit: Pick<Visit, 'rights' | 'site'>) => Promise<string[]>}
  */

@@ -58,7 +58,7 @@ export function payForm(names, sites, { demo, absenceOf, lacksMajority, onPay, o
         const needsOthers = ['cut_off', 'too_late', 'insufficient_funds'].includes(result.answers?.[0].reason?.code);
         // A payment without an order number cannot have been made earlier, so a denial is final too.
         const kind = result.isDenied ? 'no' : result.kind;
-        const cause = needsOthers && await lacksMajority(site) ? await withoutMajority(payment, site, result.text, user) : result.text;
+        const cause = needsOthers && await lacksMajority(site) ? await withoutMajority(payment, site, result.text, { ...user, sites }) : result.text;
         const text = kind === 'no' ? notPaid(cause) : cause;
         if (payment !== newest) {
             put(earlier, `The earlier payment ${paymentText(payment)}: `, result.approval ? 'It is paid.' : text);
@@ -92,13 +92,16 @@ export function payForm(names, sites, { demo, absenceOf, lacksMajority, onPay, o
 }
 
 /** Returns the reason for the refusal of a site that has no majority. Only that of a lack of funds mentions funds. */
-async function withoutMajority({ to }, site, text, { rights }) {
+async function withoutMajority({ to }, site, text, { rights, sites }) {
     const alone = `${site} reaches no majority of the nodes`;
     if (/^(Only|Insufficient) /.test(text)) return `${text} ${alone}, so Paxos cannot fetch funds from other sites.`;
 
     const [name, home] = nameAndHome(to);
+    if (!sites.includes(home) && !to.includes('@')) return `Unknown account: ${to}. An account is written NAME@SITE.`;
+
     const named = home !== site && mayRead(rights, to) && await accountsNamed(name).catch(() => undefined);
     if (!named || named.accounts.some((account) => nameAndHome(account)[1] === home)) return `${text} ${alone}.`;
+    if (!sites.includes(home)) return `Unknown account: ${to}. No site has the name ${home}.`;
     return `${to} is an unknown account. ${alone}, so it cannot find out whether ${home} has just opened it.`;
 }
 

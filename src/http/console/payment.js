@@ -3,12 +3,13 @@
 import { classify } from './answers.js';
 import { ask, Failed, keepTrying } from './ask.js';
 import { printSlip } from './counter/printer.js';
-import { accountsOn, copyOf } from './counter/receipt.js';
+import { accountsOn, copyOf, isLoad } from './counter/receipt.js';
+import { repaidIn } from './counter/repaid.js';
 import { nowMs } from './days.js';
 import { accountLink, count, el, isolated, lineUp, moment, put, released, sentence, sum, unbroken } from './dom.js';
 import { isId, timeOf } from './ids.js';
 import { ageLine, badge } from './list.js';
-import { lookUpPayment, readBalance } from './lookup.js';
+import { lookUpPayment, readBalance, readLastEntries } from './lookup.js';
 import { wholePayments } from './payments.js';
 import { refundActions, refundList, refundsOf } from './refund.js';
 import { metadataOf, refundedOrder, rowOf } from './rows.js';
@@ -100,13 +101,21 @@ function successorRemarks(one, user) {
     return element;
 }
 
+/** Returns the part of a load that has repaid a debt, as far as the last entries of its card show that. */
+async function readRepayment(one) {
+    if (one.refund_of || !isLoad(one, till.prefixes(), till.account('cash'))) return undefined;
+    const entries = await readLastEntries(accountsOn(one, 'to')[0]).catch(() => []);
+    return String(repaidIn(one.id, entries));
+}
+
 /** Returns the button that prints the receipt of a payment again. */
 function copyButton(one, user) {
     const click = async () => {
         // The receipt of a refund has the order number of its payment.
         const original = one.refund_of && await lookUpPayment({ id: one.refund_of }).catch(() => undefined);
         const accounts = await readReplacedPayees(one, user);
-        printSlip(copyOf({ ...one, accounts }, original, till.prefixes(), till.account('cash')));
+        const repaid_text = await readRepayment(one);
+        printSlip(copyOf({ ...one, accounts, repaid_text }, original, till.prefixes(), till.account('cash')));
     };
     const hasMovedMoney = (one.outcome ?? 'approved') === 'approved' && BigInt(one.amount_text ?? 0) > 0n;
     return hasMovedMoney && el('button', { click }, 'Print a copy');

@@ -4,12 +4,13 @@
 import { ask, Failed } from './ask.js';
 import { LOCAL_ZONE, period } from './days.js';
 import { el, isAmount, letterCasesOf, smallest, typed } from './dom.js';
-import { accountField, field, valuesOf } from './forms.js';
+import { accountField, choice, field, valuesOf } from './forms.js';
 import { isId } from './ids.js';
 import { pagedList, periodButtons, readPage, ROWS } from './list.js';
 import { searchAccounts, spellingsOf } from './lookup.js';
 import { nameAndHome } from './rights.js';
 import { paymentTable } from './rows.js';
+import { isCounted, kindOf } from './sales.js';
 import { till } from './till.js';
 import { ACCOUNTS_MAX, accountsOfCustomer, isUuid } from './uuid.js';
 
@@ -117,15 +118,19 @@ async function parameters({ reference, account, note, first, last, min, max }, s
 export function payments(root, { query, rights, site }) {
     const more = el('details', {}, el('summary', {}, 'More filters'), el('div', {},
         accountField('Account or UUID', 'account', { required: false }), field('Note contains', 'note'),
+        choice('Type', 'type', { '': 'All', 'sales': 'Sales, refunds' }),
         field('First day', 'first', { type: 'date' }), field('Last day', 'last', { type: 'date' }),
         field('At least', 'min', { inputmode: 'decimal' }), field('At most', 'max', { inputmode: 'decimal' })));
     const { form, element } = pagedList({
         query,
         filters: [field('Order number, id or UUID', 'reference', { type: 'search', maxlength: 64 }), periodButtons(), more],
-        read: async (values, position) => readPayments(await parameters(values, site), position),
+        read: async (values, position) => {
+            const isWanted = (/** @type {ListedPayment} */ row) => !values.type || isCounted({ ...row, kind: kindOf(row) });
+            return readPayments(await parameters(values, site), position, ROWS, isWanted);
+        },
         show: (rows) => paymentTable(rows, rights),
         empty: ({ reference }) => ['No payment was found.', reference && [' ', el('a', { href: `#/payments/${encodeURIComponent(reference)}` }, 'Ask all sites')]].flat(),
-        csv: paymentsCsv((values) => parameters(values, site)),
+        csv: { ...paymentsCsv((values) => parameters(values, site)), rowFilter: ({ type }) => (type ? isCounted : undefined) },
     });
     form.addEventListener('submit', () => {
         const { reference } = valuesOf(form);

@@ -37,6 +37,27 @@ export function isSale({ from, to }, isRefund, accounts) {
 }
 
 /**
+ * Returns the kind of a payment as the CSV file has it, or '' for a sweep, its return, and a refill.
+ * @param {ListedPayment} payment
+ */
+export const kindOf = ({ refund_of: refunded, due, returns_sweep: returnsSweep }) => (due || returnsSweep ? '' : refunded ? 'refund' : 'payment');
+
+/**
+ * Returns true for the rows that add up to the net sales: the payments to some sales accounts, and their refunds. By
+ * default, those of all sites count.
+ * @type {(row: { kind?: string, from?: string, to?: string }, accounts?: string[]) => boolean}
+ */
+export function isCounted({ kind, from = '', to = '' }, accounts = salesAccountsAt(from, to)) {
+    return (kind === 'payment' || kind === 'refund') && isSale({ from, to }, kind === 'refund', accounts);
+}
+
+/**
+ * Returns the sales account at the home site of each account, or none if its name is unknown.
+ * @param {string[]} accounts
+ */
+const salesAccountsAt = (...accounts) => (salesName() ? accounts.map((account) => `${salesName()}@${nameAndHome(account)[1]}`) : []);
+
+/**
  * Returns true if the user may read an account with this name. A node that does not respond is no reason to doubt it.
  * @param {string} name
  */

@@ -7,7 +7,7 @@ import { hasPrefix } from './counter/scanner.js';
 import { LOCAL_ZONE, nowMs } from './days.js';
 import { accountLink, el, put } from './dom.js';
 import { DAY_MS, dayText, endOfDay, graceDays, graceText, newlyDatedNames, ruleFor, shortenings, validityText } from './expiry.js';
-import { amountToEdit, list, moment, smallest, sum } from './format.js';
+import { amountToEdit, list, moment, smallest, sum, unitName } from './format.js';
 import { accountField, amountField, checkbox, choice, field, taskForm } from './forms.js';
 import { readPage } from './list.js';
 import { accountOf, readBalance } from './lookup.js';
@@ -177,7 +177,7 @@ export const refillForm = (account, visit) => whenRead(async () => {
         const from = values.payer === payer ? payer : await task.oneAccount(accountOf(values.payer, visit.site));
         if (from !== payer && hasPrefix(from, till.prefixes())) await task.confirm(`${from} is a card. Let it pay?`, `Use ${from}`);
 
-        await step(pathOf(account, '/refill'), { total, from, every: values.every, zone, up_to });
+        await step(pathOf(account, '/refill'), { total, unit: unitName(account), from, every: values.every, zone, up_to });
         edits.show(values);
 
         const balance = await readSchedule(account).catch(() => undefined);

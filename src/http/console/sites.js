@@ -3,6 +3,7 @@
 
 import { ask, Failed } from './ask.js';
 import { count, el } from './dom.js';
+import { NO_ANSWER } from './wording.js';
 
 /** @typedef {Record<string, NodeStatus>} Nodes */
 
@@ -29,7 +30,7 @@ export async function readLedgerId(isFresh) {
 export async function readOwnSite() {
     /** @type {OwnSite} */
     const { node, ledger, status, sites_off: unlinked, shops = {}, concerns } = await ask('/page/site.json');
-    if (!status) throw new Failed(0, 'The node is not responding.');
+    if (!status) throw new Failed(0, NO_ANSWER);
     ledgerId = ledger;
     return Object.fromEntries([
         [node, { ...status, concerns }],

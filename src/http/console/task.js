@@ -151,17 +151,20 @@ export class Task {
     };
 
     /**
-     * Asks a question on the page, because a scanner's Enter would accept a dialog. Editing the form withdraws it.
+     * Asks a question on the page, because a scanner's Enter would accept a dialog. Editing the form withdraws it,
+     * and "Cancel" ends the work.
      * @type {<Value>(text: string, choices: Record<string, Value>) => Promise<Value>}
      */
     #choose(text, choices) {
-        return new Promise((resolve) => {
+        return new Promise((resolve, reject) => {
             const actions = Object.entries(choices).map(([label, value]) => [label, () => {
                 this.#lock();
                 resolve(value);
             }]);
+            const cancel = () => reject(new Failed(400, 'Nothing was changed.'));
+
             this.#form.inert = false;
-            showResult(this.#area, new Result('question', '', text, Object.fromEntries(actions)));
+            showResult(this.#area, new Result('question', '', text, { ...Object.fromEntries(actions), Cancel: cancel }));
             this.#area.tabIndex = -1;
             this.#area.focus({ preventScroll: true });
         });
@@ -172,7 +175,7 @@ export class Task {
      * @type {(text: string, yes: string) => Promise<void>}
      */
     async confirm(text, yes) {
-        if (!await this.#choose(text, { [yes]: true, Cancel: false })) throw new Failed(400, 'Nothing was changed.');
+        await this.#choose(text, { [yes]: true });
     }
 
     /** @type {(amount: string, action: string) => Promise<void>} */

@@ -13,7 +13,7 @@ import { outstandingTile } from './outstanding.js';
 import { paymentsCsv, readPayments } from './payments.js';
 import { isCashier, nameAndHome } from './rights.js';
 import { paymentTable } from './rows.js';
-import { isSale, SalesChoice } from './sales.js';
+import { isCounted, kindOf, SalesChoice } from './sales.js';
 import { offlineWarnings, readOwnSite, sites } from './sites.js';
 import { charts, daysOf, hoursOf, readTurnover, turnoverTiles } from './turnover.js';
 import { ACCOUNTS_MAX } from './uuid.js';
@@ -57,20 +57,6 @@ class Retries {
 const paymentsOf = (day, accounts) => ({ ...period(day, day), ...(accounts.length > 0 && { accounts: accounts.join() }), unsettled: 'true' });
 
 /**
- * Returns the kind of a payment as the CSV file has it, or '' for a sweep, its return, and a refill.
- * @param {ListedPayment} payment
- */
-const kindOf = ({ refund_of: refunded, due, returns_sweep: returnsSweep }) => (due || returnsSweep ? '' : refunded ? 'refund' : 'payment');
-
-/**
- * Returns true for the rows that add up to the net sales: the payments to the sales accounts, and their refunds.
- * @type {(row: { kind?: string, from?: string, to?: string }, accounts: string[]) => boolean}
- */
-function isCounted({ kind, from = '', to = '' }, accounts) {
-    return (kind === 'payment' || kind === 'refund') && isSale({ from, to }, kind === 'refund', accounts);
-}
-
-/**
  * Returns the sales and refunds of a day that were recorded last. A large chain takes several requests.
  * @type {(day: string, sales: Sales) => Promise<{ rows: WholePayment[], warnings?: string[] }>}
  */
@@ -85,15 +71,17 @@ async function readLatest(day, { accounts }) {
 /** @type {(day: string, sales: Sales, rows: WholePayment[], rights: Rights) => unknown[]} */
 function latestList(day, { accounts, site, whose, where }, rows, rights) {
     const fitsOneList = accounts.length <= ACCOUNTS_MAX;
-    const address = `#/payments?${new URLSearchParams({ first: day, last: day, ...(fitsOneList && whose && { account: whose }) })}`;
+    const filters = { first: day, last: day, ...(fitsOneList && whose && { account: whose }), type: 'sales' };
     /** @type {Csv} */
-    const csv = { ...paymentsCsv(async () => paymentsOf(day, accounts)), name: 'sales', isWanted: (row) => isCounted(row, accounts) };
+    const csv = { ...paymentsCsv(async () => paymentsOf(day, accounts)), name: 'sales', rowFilter: () => (row) => isCounted(row, accounts) };
     const [download, problem] = downloadButton(csv, () => ({ first: day, last: day, site }));
     download.id = 'download-today';
 
     return [el('h2', {}, accounts.length ? 'Latest sales ' : 'Latest payments ', el('small', {}, `${where}, last recorded first`)),
         rows.length ? paymentTable(rows, rights) : el('p', { class: 'empty' }, 'No payments yet today.'),
-        el('p', { class: 'pager' }, el('a', { href: address }, 'All payments of today'), fitsOneList && [download, problem])];
+        el('p', { class: 'pager' },
+            el('a', { href: `#/payments?${new URLSearchParams(filters)}` }, `All ${accounts.length ? 'sales' : 'payments'} of today`),
+            fitsOneList && [download, problem])];
 }
 
 /**

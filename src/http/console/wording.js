@@ -3,6 +3,8 @@
 
 import { sentence, wholeOf } from './format.js';
 
+export const NO_ANSWER = 'The node is not responding.';
+
 /** @type {Record<string, string>} The messages that are replaced as a whole, by their codes. */
 const BY_CODE = {
     conflict: 'This order number was already used for a different order. Check it, or use a new number.',
@@ -109,6 +111,7 @@ export function plainWords({ code = '', message = '' }) {
 export function openWords({ code = '', message = '' }, nextStep) {
     const [, home] = /^Node (\S+), the home site of/.exec(message) ?? [];
     if (code === 'no_node' && nextStep !== 'person') return home ? `Site ${home} is unreachable.` : 'The site that decides is unreachable.';
+    if (code === 'unknown_node') return `${message} This site is offline or behind, so it cannot rule out a new site.`;
     if (nextStep !== 'person') return 'The site has not decided yet.';
     return ['unauthorized', 'expired'].includes(code) ? BY_CODE[code] : 'The site cannot tell this till the result.';
 }

@@ -101,6 +101,13 @@ test('downloads, forms and messages', async (test) => {
         const cents = cells.reduce((all, row) => all + Number(row[4].replace(',', '')) * (row.at(-1) === 'refund' ? -1 : 1), 0);
         assert.equal(Number((await page.locator('.headline strong').textContent()).replace(/[^\d-]/g, '')), cents);
 
+        await page.getByRole('link', { name: 'All sales of today' }).click();
+        await says(page.locator('h1'), 'Payments');
+        await says(rows(page), 'Refund');
+        assert.doesNotMatch(await page.locator('.list').textContent(), /43\.21|0\.21/);
+        assert.deepEqual((await csv(page)).slice(1).map((row) => row.split(';')), cells);
+        await check(page, 'sales-of-today');
+
         await show('payments?account=sales@A', 'Payments');
         await says(rows(page), /^Withdrawal.*sales@A → cash@A.*-43\.21/);
         await says(rows(page), /^Withdrawal reversed.*[^-]0\.21\sEUR$/);

@@ -735,5 +735,59 @@ test('the counter shows an overdraft until a top-up repays it, and Today does no
     await submit(page, 'Top up', { Card: 'card-1001', Amount: '20' });
     await shows(page, /^Loaded 20\.00.*Balance 15\.00\sEURThe card has repaid 5\.00\sEUR for an earlier sale\.(?! It still)/);
     await look(page, 'overdraft-top-up');
-    assert.doesNotMatch((await printed(page, 'Print receipt')).join(), /Owed/);
+    const receipt = await printed(page, 'Print receipt');
+    assert.doesNotMatch(receipt.join(), /Owed/);
+    assertHas(receipt, 'Paid 20.00', 'Of that, debt repaid 5.00', 'Balance 15.00');
+
+    const obstacle = /5\.00\sEUR of this load has repaid a debt\..*take back all 20\.00\sEUR.*account for corrections/;
+    await press(page, 'Void this load');
+    await shows(page, obstacle);
+    await look(page, 'overdraft-void');
+    await press(page, 'Keep it');
+    assertHas(await printed(page, 'Print receipt'), 'Of that, debt repaid 5.00');
+
+    const id = receipt.find((line) => line.startsWith('Id ')).slice(3);
+    await page.goto(`${at}/#/payments/${id}`);
+    assertHas(await printed(page, 'Print a copy'), 'Of that, debt repaid 5.00');
+    await submit(page, 'Refund this payment', {});
+    await shows(page, obstacle);
+
+    await visit(page, 'Counter');
+    await submit(page, 'Refund an order', { 'Order number': id });
+    await shows(page, obstacle);
+    await look(page, 'overdraft-refund');
+    await press(page, 'Refund 15.00 EUR');
+    await shows(page, /^Hand back 15\.00.*5\.00\sEUR stays booked as a load/);
+
+    await submit(page, 'Top up', { Card: 'card-1001', Amount: '1' });
+    await shows(page, 'Loaded 1.00');
+    await submit(page, 'Take a payment', { Card: 'card-1001', Amount: '6' });
+    await shows(page, 'The card owes 5.00');
+    await submit(page, 'Top up', { Card: 'card-1001', Amount: '2' });
+    await press(page, 'Void this load');
+    await shows(page, /^Not voided2\.00\sEUR of this load has repaid a debt\. To take back all 2\.00/);
+});
+
+test('a top-up repays the debt at another site, although that site collects it later', async (test) => {
+    const { at, consoles } = await demo(test, '--retail');
+    const setLinks = (action) => Promise.all(['A', 'B'].map((other) => post(at, `/demo/links/${other}/C/${action}`)));
+    const isOffline = async () => (await get(consoles.C, '/page/site.json')).status.peers_up.length === 0;
+    const card = 'card-1001@A';
+
+    // The card spends its money twice, and C is offline again before the top-up.
+    await setLinks('cut');
+    await until(isOffline);
+    await post(at, '/v1/transfers?wait=settled', { from: card, to: 'sales@A', all: true, id: newId() });
+    await post(consoles.C, '/v1/transfers', { from: card, to: 'sales@C', amount: 500, at: 'C', alone: true });
+    await setLinks('heal');
+    await until(async () => (await get(at, `/v1/accounts?prefix=card-1001`)).accounts[0].owed === 500);
+    await setLinks('cut');
+
+    const page = await open(test, `${at}/#/counter`, { timezoneId });
+    await submit(page, 'Top up', { Card: card, Amount: '20' });
+    await shows(page, /^Loaded 20\.00.*The card has repaid 5\.00/);
+    assertHas(await printed(page, 'Print receipt'), 'Of that, debt repaid 5.00');
+    await press(page, 'Void this load');
+    await press(page, 'Void 15.00 EUR');
+    await shows(page, /^Hand back 15\.00/);
 });

@@ -3,9 +3,9 @@
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 
-import { close, get, open, post, says } from './bank.mjs';
+import { close, demo, get, open, post, says } from './bank.mjs';
 import { invitedShops, signIn, voters } from './chain.mjs';
-import { attention, audit, chooseMore, fill, look, press, rows, timezoneId, until, visit } from './clerk.mjs';
+import { attention, audit, chooseMore, fill, look, press, rows, storedOrders, timezoneId, until, visit } from './clerk.mjs';
 import { readDiagram } from './diagram.mjs';
 
 after(close);
@@ -85,6 +85,40 @@ test('three voters, of which two are killed', async (test) => {
         await press(page, 'Pay');
         await says(page.locator('.way'), /Not paid\. .* hq reaches no majority of the nodes/);
     });
+
+    await test.test('an account at no site is unknown, and was not paid', async () => {
+        for (const [From, To, words] of [
+            ['card-1@nowhere', 'sales@hq', /Not paid\. Unknown site: nowhere\./],
+            ['card-1001@hq', 'nobody', /Not paid\. Unknown account: nobody\. An account is written NAME@SITE\.$/],
+            ['card-1001@hq', 'sales@nowhere', /Not paid\. Unknown account: sales@nowhere\. No site has the name nowhere\.$/],
+        ]) {
+            await fill(page, { From, To, Amount: '1' });
+            await press(page, 'Pay');
+            await says(page.locator('.way'), words);
+        }
+        await until(async () => (await storedOrders(page)).length === 0);
+    });
+});
+
+test('a counter whose own node is silent blames no other site', async (test) => {
+    const { at, consoles } = await demo(test, '--retail');
+    const atA = await open(test, `${at}/#/counter`);
+    const atB = await open(test, `${consoles.B}/#/counter`);
+    await submit(atB, 'Take a payment', { Card: 'card-1001@A', Amount: '1' });
+    await shows(atB, 'Paid 1.00');
+    await atA.locator('.panel').waitFor();
+    for (const name of ['A', 'B']) await post(at, `/demo/nodes/${name}/kill`);
+
+    // The server of A goes on with the answers of C, and that of B has none.
+    await submit(atA, 'Refund an order', { 'Order number': 'N-9', 'Amount': '1' });
+    await shows(atA, /^Not doneThe node is not responding\.$/);
+    await submit(atB, 'Check a balance', { Card: '9999' });
+    await shows(atB, /^Not doneThe node is not responding\.$/);
+
+    await submit(atB, 'Take a payment', { Card: 'card-1011@B', Amount: '1' });
+    await shows(atB, /^Result unknown.*The node is not responding\./);
+    assert.doesNotMatch(await atB.locator('main').textContent(), /unreachable/);
+    await check(atB, 'own-node-silent');
 });
 
 test('a manager with a restricted token at an invited shop', async (test) => {

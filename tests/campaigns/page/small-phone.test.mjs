@@ -144,8 +144,7 @@ test('the counter on a small phone', async (test) => {
         await tap('Top up');
         await type('card-1001@A\n200\n');
         await tap('Void this load');
-        await tap('Void it');
-        await shows('no', 'Not voided');
+        await shows('question', 'Void only the rest?');
         await tap('Void 180');
         await shows('cash-out', 'stays booked as a load');
     });

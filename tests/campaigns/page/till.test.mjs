@@ -357,6 +357,10 @@ test('the console of invited shops', async (test) => {
         await visit(page, 'Counter');
         await charge('2001', '3', 'N-3');
         await says(said, 'Do you mean card-2001@south?');
+        await press(page, 'Cancel');
+        await says(said, 'Nothing was paid or changed.');
+        await charge('2001', '3', 'N-3');
+        await says(said, 'Do you mean card-2001@south?');
         await press(page, 'card-2001@south');
         await says(said, /card-2001@south has paid 3\.00\sEUR, and has about 47\.00.*may be outdated, because another site is unreachable/);
         assert.match(await said.innerText(), /^Paid 3\.00\sEUR\s+Card •••• 01\s+Balance about 47\.00\sEUR\s+Print receipt\s+Void this sale\s+Details$/);
@@ -591,8 +595,7 @@ test('the counter on a phone', async (test) => {
         // The load repays the advance first.
         await submit('Top up', { Card: 'card-2001@south', Amount: '200' });
         await press(page, 'Void this load');
-        await press(page, 'Void it');
-        await shows('no', /^Not voided.*The other 20\.00\sEUR would stay booked/);
+        await shows('question', /^Void only the rest\?20\.00\sEUR of this load has repaid a debt/);
         await press(page, 'Void 180.00 EUR');
         await shows('cash-out', /^Hand back 180\.00.*20\.00\sEUR stays booked/);
 

@@ -7,7 +7,7 @@ import { nameAndHome } from '../rights.js';
 import { isCard, shopAccountsOf } from './cards.js';
 import { describe } from './results.js';
 import { hasPrefix, isCardLike } from './scanner.js';
-import { call, caught, choose, confirm } from './script.js';
+import { call, caught, confirm, pick } from './script.js';
 
 /**
  * Returns the typed amount in the unit of an account. The node rejects it if the payer counts in another unit.
@@ -35,7 +35,7 @@ export function* oneAccount(lookUp) {
     if (typeof found === 'string') return found;
     if (!(found instanceof Question)) throw found;
 
-    return yield* choose({ kind: 'question', title: '', text: found.message }, found.choices);
+    return yield* pick(found.message, found.choices);
 }
 
 /**

@@ -4,7 +4,7 @@
 import { ask, attempt, Failed, newId } from '../ask.js';
 import { nowMs } from '../days.js';
 import { put, sleep, wholeOf } from '../dom.js';
-import { accountOf, accountsNamed, lookUpPayment, readBalance, readCondition } from '../lookup.js';
+import { accountOf, accountsNamed, lookUpPayment, readBalance, readCondition, readLastEntries } from '../lookup.js';
 import { readPayments, readRefunds, wholePayments } from '../payments.js';
 import { showProgress } from '../result.js';
 import { salesName } from '../sales.js';
@@ -138,10 +138,7 @@ const portsOf = (user, slot, changes) => ({
         throw error.status === 400 ? new Failed(400, plainWords(error)) : error;
     }),
     condition: (account) => readCondition(account, user),
-    lastEntry: async (account) => {
-        const { unsettled = [], entries } = await ask(`/v1/accounts/${encodeURIComponent(account)}/statement?count=1&unsettled=true&within_ms=1000`);
-        return unsettled[0] ?? entries[0];
-    },
+    entries: readLastEntries,
     payments: async (reference, cards) => {
         const { rows } = await readPayments({ reference, ...cards.length > 0 && { accounts: cards.join() }, unsettled: 'true' }, {});
         // A filter by cards leaves out the shares of an order's other payers.

@@ -10,6 +10,7 @@ import { cardLines, REPLACEMENTS_MAX, rowOf, shopAccountsOf, waitingAfter } from
 import { deliver, readCards, resolveRecovered } from './delivery.js';
 import { originalOf, receiptOf } from './receipt.js';
 import { readHistory, refundsText } from './refunded.js';
+import { repaidByLoad, repaymentObstacle } from './repaid.js';
 import { approvedResult, cardsOf, describe, describeBriefly, isEarlier, leftToPay, refusedResult } from './results.js';
 import { call, caught, choose } from './script.js';
 
@@ -34,9 +35,11 @@ export function* place(order, setup) {
 }
 
 /** @type {(delivery: Delivery, setup: Counter.Setup) => Script} */
-function* conclude(delivery, setup) {
+function* conclude(sent, setup) {
+    const delivery = yield* withRepayment(sent);
+
     // The cashier has cancelled an order that was paid meanwhile.
-    if (delivery.order.isGivenUp && canVoid(delivery)) return yield* voidPayment(delivery, setup);
+    if (delivery.order.isGivenUp && canVoid(delivery)) return yield* voidAsFarAsPossible(delivery, setup);
     if (!isEarlier(delivery.order, delivery.outcome)) return resultOf(yield* withNewCard(delivery), setup);
 
     // The time in an id is only that of its sender's clock.
@@ -45,6 +48,18 @@ function* conclude(delivery, setup) {
     const earlier = yield* caught(call('lookUp', { id: outcome.id, from, at: outcome.origin }));
     const time_ms = earlier instanceof Failed ? undefined : earlier.time_ms;
     return resultOf({ ...delivery, outcome: { ...outcome, time_ms } }, setup);
+}
+
+/**
+ * Adds to a load how much of its card's debt it has repaid.
+ * @type {(delivery: Delivery) => Counter.Script<Delivery>}
+ */
+function* withRepayment(delivery) {
+    const { order: { debt }, verdict, outcome } = delivery;
+    if (!debt || verdict !== 'paid') return delivery;
+
+    const repaid = yield* repaidByLoad(debt, BigInt(outcome.amount_text ?? 0));
+    return { ...delivery, outcome: { ...outcome, repaid_text: String(repaid) } };
 }
 
 /**
@@ -70,9 +85,10 @@ function* withNewCard(delivery) {
  * @type {(order: Counter.Order, setup: Counter.Setup) => Script}
  */
 export function* recover(order, setup) {
-    const delivery = yield* resolveRecovered(order, setup);
-    if (!delivery.isLookedUp) return yield* conclude(delivery, setup);
+    const resolved = yield* resolveRecovered(order, setup);
+    if (!resolved.isLookedUp) return yield* conclude(resolved, setup);
 
+    const delivery = yield* withRepayment(resolved);
     const result = resultOf(delivery, setup);
     if (!result.approval) return result;
 
@@ -86,7 +102,7 @@ export function* recover(order, setup) {
         warning: `${describeBriefly(order, amount)} ${made} ${refunds}`.trim(),
         text: `${describe(order, amount)} has the id ${order.body.id}.`,
     }, { 'Keep it': false, ...(mayVoid(delivery, setup) && { 'Void it': true }) });
-    return voids ? yield* voidPayment(delivery, setup) : result;
+    return voids ? yield* voidAsFarAsPossible(delivery, setup) : result;
 }
 
 /** @type {(order: Counter.Order) => Counter.Script<void>} */
@@ -220,6 +236,10 @@ function* confirmVoid(delivery, setup) {
 
     const [card] = cardsOf(order);
     const left = leftOf(delivery, history);
+    const kept = { ...resultOf(delivery, { ...setup, tabs: [] }), isPast: true };
+    const partly = yield* voidRestOfLoad(delivery, left, kept, setup);
+    if (partly) return partly;
+
     const voids = yield* choose({
         kind: 'question',
         title: `${VOIDS[order.kind]}?`,
@@ -228,9 +248,38 @@ function* confirmVoid(delivery, setup) {
         advice: history.refunded ? refundsText(history, card) : '',
         text: `${describe(order, delivery.outcome.amount_text)} has the id ${order.body.id}.`,
     }, { 'Void it': true, 'Keep it': false });
-    if (voids) return yield* voidPayment(delivery, setup);
+    return voids ? yield* voidPayment(delivery, setup) : kept;
+}
 
-    return { ...resultOf(delivery, { ...setup, tabs: [] }), isPast: true };
+/**
+ * Voids a payment without a further question, unless a repayment is in the way.
+ * @type {(delivery: Delivery, setup: Counter.Setup) => Script}
+ */
+function* voidAsFarAsPossible(delivery, setup) {
+    const partly = yield* voidRestOfLoad(delivery, delivery.outcome.kept_text ?? '0', resultOf(delivery, setup), setup);
+    return partly ?? (yield* voidPayment(delivery, setup));
+}
+
+/**
+ * Offers to void the rest of a load that has repaid a debt. Returns nothing if no repayment prevents the void of all that
+ * is `left`, and `kept` if the cashier declines.
+ * @type {(delivery: Delivery, left: string, kept: Counter.Message, setup: Counter.Setup)
+ *     => Counter.Script<Counter.Message | undefined>}
+ */
+function* voidRestOfLoad(delivery, left, kept, setup) {
+    const { order, outcome } = delivery;
+    if (order.kind !== 'load') return undefined;
+
+    const [card] = cardsOf(order);
+    const obstacle = yield* repaymentObstacle(card, outcome.id, BigInt(left), BigInt(outcome.repaid_text ?? 0));
+    if (!obstacle) return undefined;
+
+    const { rest, text } = obstacle;
+    if (!rest) return { kind: 'no', title: 'Not voided', text };
+
+    const choices = { [`Void ${sum(rest, card)}`]: true, 'Keep it': false };
+    const voids = yield* choose({ kind: 'question', title: 'Void only the rest?', text }, choices);
+    return voids ? yield* voidPayment(delivery, setup, { amount: String(rest), whole: left }) : kept;
 }
 
 /**
@@ -256,17 +305,17 @@ const alreadyRefunded = (order, history, setup) => ({
 
 /**
  * Voids a payment by its id, which cannot match another customer's order.
- * @type {(delivery: Delivery, setup: Counter.Setup) => Script}
+ * @type {(delivery: Delivery, setup: Counter.Setup, part?: { amount: string, whole: string }) => Script}
  */
-function* voidPayment(delivery, setup) {
+function* voidPayment(delivery, setup, part) {
     const { order, outcome: paid } = delivery;
     const { at = setup.site, from, reference, note } = order.body;
     const due = order.kind === 'sale' ? leftToPay(order, paid) : 0n;
     const rest = due > 0n ? String(due) : undefined;
     const original = { ...originalOf({ ...paid, reference, note }, order.kind === 'load'), isVoid: true, rest };
-    const body = { id: yield* call('newId'), of: paid.id, from, reference: `refund ${paid.id}`, at, to_at: at };
+    const body = { id: yield* call('newId'), of: paid.id, from, amount: part?.amount, reference: `refund ${paid.id}`, at, to_at: at };
 
-    const placed = yield* caught(place({ kind: 'refund', path: REFUND, body, original }, setup));
+    const placed = yield* caught(place({ kind: 'refund', path: REFUND, body, original, price: part?.whole }, setup));
     const result = placed instanceof Failed ? placed.asResult() : placed;
     if (result.approval || (placed instanceof Failed && placed.code === 'unknown')) return result;
 

@@ -108,6 +108,7 @@ export function receiptOf({ kind, body, original }, outcome, prefixes, shopAccou
         ...cards.flatMap((card) => cardLines(shown, side, card, captionOf(card, prefixes, shopAccounts))),
         ['Refunded since', approval.refunded_text !== '0' && money(approval.refunded_text)],
         [total, money(approval.kept_text ?? approval.amount_text), 'total'],
+        ['Of that, debt repaid', approval.repaid_text !== '0' && money(approval.repaid_text)],
         ['Held on the card', money(approval.held_text)],
         ['Left at other sites', money(approval.out_of_reach_text)],
         ['', keepsCard && 'Keep your card for the rest.'],

@@ -3,16 +3,18 @@
 // card than the scanned one, if the order number has another spelling, or if no amount was entered.
 
 import { Failed } from '../failure.js';
-import { letterCasesOf, list, moment, sum, wholeOf } from '../format.js';
+import { letterCasesOf, list, moment, sum, unitName, wholeOf } from '../format.js';
 import { isId } from '../ids.js';
 import { hasShopName, mayDebit, nameAndHome } from '../rights.js';
+import { NO_ANSWER } from '../wording.js';
 import { maskedCard, maskedCards, REPLACEMENTS_MAX } from './cards.js';
 import { checkAmount, checkCard, checkCards, checkUnresolved } from './checks.js';
 import { place, REFUND } from './orders.js';
 import { accountsOn, isLoad, originalOf, shareOf } from './receipt.js';
 import { readHistory, readListedHistory, refundsText } from './refunded.js';
+import { repaymentObstacle } from './repaid.js';
 import { hasPrefix } from './scanner.js';
-import { call, caught, choose, confirm } from './script.js';
+import { call, caught, confirm, pick } from './script.js';
 import { otherDrawerReason } from './takings.js';
 
 /** @typedef {import('./refunded.js').History} History */
@@ -29,7 +31,7 @@ const SEARCHED_MAX = 25;
  */
 export function* refundOrder(form) {
     const { draft, site } = form;
-    const money = draft.amount ? yield* checkAmount(form, 'Refund', draft.sales) : undefined;
+    const typed = draft.amount ? yield* checkAmount(form, 'Refund', draft.sales) : undefined;
     const cards = yield* checkCards(form, draft.sales);
     const { payment, isRespelled } = yield* findPayment(form, cards);
 
@@ -39,6 +41,8 @@ export function* refundOrder(form) {
     yield* checkUnresolved(original.cards);
 
     const history = yield* readHistory(payment, [...original.cards, ...cards]);
+    const { money = typed, price } = original.isLoad ? yield* restOfLoad(payment, typed?.amount, history) : {};
+
     const holders = yield* scannedCardsFor(original.cards, cards);
     const payers = history.payers ?? accountsOn(payment, 'from');
     const scanned = payers.filter((card) => holders.has(card));
@@ -66,11 +70,11 @@ export function* refundOrder(form) {
     const holder = original.isLoad && holders.get(original.cards[0]);
     if (holder && holder !== original.cards[0]) {
         const body = { ...named, from: holder, to: payers };
-        return yield* place({ kind: 'refund', path: REFUND_TO, body, original: { ...original, cards: [holder] } }, form);
+        return yield* place({ kind: 'refund', path: REFUND_TO, body, original: { ...original, cards: [holder] }, price }, form);
     }
 
     const body = { ...terms, of: payment.id, ...cards.length > 0 && { from: accountsOn(payment, 'from') } };
-    return yield* place({ kind: 'refund', path: REFUND, body, original }, form);
+    return yield* place({ kind: 'refund', path: REFUND, body, original, price }, form);
 }
 
 /**
@@ -94,19 +98,22 @@ function refundingAccount({ to = '', height }, { site, rights, prefixes }) {
  */
 export function* refundPayment(form) {
     const { payment, from: account } = /** @type {NonNullable<Counter.Setup['refund']>} */ (form.refund);
-    const money = yield* checkAmount(form, 'Refund', account);
+    const typed = yield* checkAmount(form, 'Refund', account);
     const payers = payment.parts?.map((part) => part.from) ?? payment.from;
     const successor = form.draft.card ? yield* checkCard(form, account) : undefined;
 
     const original = originalIn(form, payment);
     const [from, to] = original.isLoad ? [successor ?? account, payers] : [account, successor ?? payers];
     yield* checkUnresolved(original.cards);
-    yield* confirmRefund(payment, money.amount, yield* readHistory(payment, original.cards));
+
+    const history = yield* readHistory(payment, original.cards);
+    const { money = typed, price } = original.isLoad && !successor ? yield* restOfLoad(payment, typed.amount, history) : {};
+    yield* confirmRefund(payment, money.amount, history);
 
     const id = yield* call('newId');
     const locally = !from.includes('..') && { at: nameAndHome(from)[1], alone: true };
     const body = { id, from, to, ...money, refund_of: payment.id, note: form.draft.reason, ...locally };
-    return yield* place({ kind: 'refund', path: REFUND_TO, body, original }, form);
+    return yield* place({ kind: 'refund', path: REFUND_TO, body, original, price }, form);
 }
 
 /** @type {(form: Counter.Form, payment: Payment) => ReturnType<typeof originalOf>} */
@@ -119,6 +126,25 @@ const originalIn = ({ prefixes, draft }, payment) => originalOf(payment, isLoad(
  * @type {(payment: Payment, history: History) => bigint}
  */
 const leftOf = (payment, { left, refunded }) => left ?? BigInt(payment.amount_text ?? 0) - refunded;
+
+/**
+ * Offers the rest of a load that cannot be refunded as wanted, because it has repaid a debt. Returns that rest with the
+ * wanted amount as its `price`, or neither if no repayment is in the way.
+ * @type {(load: Payment, amount: string | undefined, history: History)
+ *     => Counter.Script<{ money?: { amount: string, unit: string }, price?: string }>}
+ */
+function* restOfLoad(load, amount, history) {
+    const left = leftOf(load, history);
+    const wanted = BigInt(amount ?? left);
+    const [card] = accountsOn(load, 'to');
+    const obstacle = wanted <= left && (yield* repaymentObstacle(card, load.id, wanted));
+    if (!obstacle) return {};
+
+    const { rest, text } = obstacle;
+    if (!rest) throw new Failed(409, text);
+    yield* confirm('Refund only the rest?', text, `Refund ${sum(rest, card)}`);
+    return { money: { amount: String(rest), unit: unitName(card) }, price: String(wanted) };
+}
 
 /**
  * Asks one question with everything that speaks against a refund, unless the refund is impossible. Without an amount,
@@ -210,21 +236,20 @@ function sharesText({ prefixes, draft }, shares, payees, scanned) {
  */
 function* findPayment(form, cards) {
     const { of } = form.draft;
-    const { payments, isRespelled } = yield* candidatesFor(of, cards);
+    const { payments, isRespelled } = yield* candidatesFor(of, cards, form.site);
     if (payments.length === 1 && (cards.length || payments[0].id === of.toUpperCase())) return { payment: payments[0], isRespelled };
 
     /** @type {Record<string, Payment>} */
     const choices = {};
     for (const payment of payments) choices[yield* labelOf(form, payment)] = payment;
-    const text = 'Choose the payment that is on the customer’s receipt.';
-    return { payment: yield* choose({ kind: 'question', title: '', text }, choices), isRespelled };
+    return { payment: yield* pick('Choose the payment that is on the customer’s receipt.', choices), isRespelled };
 }
 
 /**
  * Returns the payments that an order number and some cards can mean, or fails. Each source is slower than the one before.
- * @type {(of: string, cards: string[]) => Counter.Script<{ payments: Payment[], isRespelled?: boolean }>}
+ * @type {(of: string, cards: string[], site: string) => Counter.Script<{ payments: Payment[], isRespelled?: boolean }>}
  */
-function* candidatesFor(of, cards) {
+function* candidatesFor(of, cards, site) {
     // Shops that count their orders from 1 each day have used a number more often than one page can list.
     const ofCards = cards.length ? yield* paidWith(cards, yield* call('payments', of, cards)) : [];
     if (ofCards.length) return { payments: ofCards };
@@ -241,7 +266,7 @@ function* candidatesFor(of, cards) {
     if (elsewhere.length) return { payments: elsewhere };
 
     const respelled = known.length || rows.length ? [] : yield* inOtherLetterCases(of, cards);
-    if (respelled.length !== 1) throw new Failed(404, notFoundText(absent));
+    if (respelled.length !== 1) throw new Failed(404, absent.includes(site) ? NO_ANSWER : notFoundText(absent));
     return { payments: respelled, isRespelled: true };
 }
 

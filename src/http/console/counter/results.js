@@ -236,17 +236,22 @@ function debtsAfter(approval, cards, { prefixes }) {
 }
 
 /** @type {Wording} */
-function loadedResult({ body }, approval, setup) {
+function loadedResult({ body, debt }, approval, setup) {
     const [card] = accountsOn(approval, 'to');
     const payees = accountsOn(toSuccessors(approval), 'to');
     const amount = sum(approval.kept_text, card);
     const isNew = 'open' in body;
 
+    const summary = summaryOf(approval, payees, setup, forwardingOf(approval, setup));
+    const repaid = BigInt(approval.repaid_text ?? 0);
+    const repayment = debt && debtText(card, repaid, BigInt(debt.owed) - repaid);
+
     return {
         kind: 'loaded',
         title: `${isNew ? 'Card sold for' : 'Loaded'} ${amount}`,
         advice: isPaidInCash(body) ? `Take ${amount} in cash.` : 'Take no cash.',
-        ...summaryOf(approval, payees, setup, forwardingOf(approval, setup)),
+        ...summary,
+        warning: [summary.warning, repayment].filter(Boolean).join(' ') || undefined,
         text: isNew
             ? [{ account: card }, ` is open, and has ${fundsOf(approval, card) || amount}.`]
             : `${sum(approval.amount_text, card)} was loaded.${funds(approval, [card].filter((one) => payees.includes(one)))}`,

@@ -43,8 +43,25 @@ export function* choose(message, choices) {
  */
 export function* confirm(title, text, yes) {
     const agrees = yield* choose({ kind: 'question', title, text }, { [yes]: true, Cancel: false });
-    if (!agrees) throw new Failed(400, 'Nothing was paid or changed.');
+    if (!agrees) throw cancelled();
 }
+
+/**
+ * Returns the one of several things that the cashier means, or ends the script if she means none.
+ * @template Value
+ * @param {string} text
+ * @param {Record<string, Value>} choices
+ * @returns {Counter.Script<Value>}
+ */
+export function* pick(text, choices) {
+    /** @type {Record<string, Value | false>} */
+    const answers = { ...choices, Cancel: false };
+    const answer = yield* choose({ kind: 'question', title: '', text }, answers);
+    if (answer === false) throw cancelled();
+    return answer;
+}
+
+export const cancelled = () => new Failed(400, 'Nothing was paid or changed.');
 
 /**
  * Returns the failure of a script instead of throwing it.

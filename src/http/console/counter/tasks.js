@@ -9,8 +9,9 @@ import { isCard, maskedCard, maskedCards, shopAccountsOf, waitingAfter } from '.
 import { checkAmount, checkCard, checkIsCard, checkShopAccount, checkUnresolved, findCard } from './checks.js';
 import { PAY, place } from './orders.js';
 import { balanceSlip } from './receipt.js';
+import { debtBeforeLoad } from './repaid.js';
 import { balanceResult, debtText, frozenResult } from './results.js';
-import { call, caught, confirm } from './script.js';
+import { call, cancelled, caught, confirm } from './script.js';
 
 /** @typedef {Counter.Tab['run']} Task */
 
@@ -79,7 +80,7 @@ function* askWhichCardsPay({ draft, prefixes }, refused) {
     const amount = sum(smallest(draft.amount, draft.sales), draft.sales);
     const text = `${named(earlier)} ${earlier.length > 1 ? 'are' : 'is'} from the unfinished sale.`;
     yield { prompt: { kind: 'question', title: `Which cards pay ${amount}?`, text, actions } };
-    throw new Failed(400, 'Nothing was paid or changed.');
+    throw cancelled();
 }
 
 /** @type {Task} */
@@ -90,17 +91,14 @@ export function* topUp(form) {
     if (form.draft.inCash) checkIsCard(form, to, load.from);
 
     const condition = yield* call('condition', to);
-    const { state, replaced_by: successor, owed_text: owed = '0' } = condition;
+    const { state, replaced_by: successor } = condition;
     if (successor) yield* confirmForwarding(form, successor, sum(load.amount, to));
     else if (state === 'frozen') return frozenResult(to, condition, form);
     yield* checkUnresolved([to]);
 
+    const debt = yield* debtBeforeLoad(to, condition);
     const id = yield* call('newId');
-    const result = yield* place({ kind: 'load', path: PAY, body: { id, to, ...load } }, form);
-    if (owed === '0' || !result.approval) return result;
-
-    const { owed_text: stillOwed = owed } = yield* call('condition', to);
-    return withWarning(result, debtText(to, BigInt(owed) - BigInt(stillOwed), BigInt(stillOwed)));
+    return yield* place({ kind: 'load', path: PAY, body: { id, to, ...load }, debt }, form);
 }
 
 /**
@@ -188,9 +186,9 @@ export function* checkBalance(form) {
  * @type {(card: string) => Counter.Script<string | undefined>}
  */
 function* lastRepayment(card) {
-    const entry = yield* caught(call('lastEntry', card));
-    if (entry instanceof Failed || entry?.debt !== 'repayment') return undefined;
-    return debtText(card, BigInt(entry.debit_text), 0n);
+    const entries = yield* caught(call('entries', card, 1));
+    if (entries instanceof Failed || entries[0]?.debt !== 'repayment') return undefined;
+    return debtText(card, BigInt(entries[0].debit_text), 0n);
 }
 
 /** @type {Task} */

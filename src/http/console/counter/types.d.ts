@@ -167,9 +167,14 @@ declare namespace Counter {
         /** The whole price, if the order asks for only a part of it. */
         price?: string;
         original?: Original;
+        /** The debt that a load may repay. */
+        debt?: Debt;
         owner?: Owner;
         isGivenUp?: boolean;
     }
+
+    /** The debt of a card before a load, and the part of it that the card's funds did not cover. */
+    interface Debt { card: string; owed: string; uncovered: string }
 
     /** The payment that a refund gives back. Orders that earlier releases have stored lack the last three fields. */
     interface Original {
@@ -195,8 +200,8 @@ declare namespace Counter {
         balance(account: string): Balance;
         /** As much of a balance as this site can tell, which may be nothing. */
         condition(account: string): Partial<Balance>;
-        /** The newest entry of an account's statement. */
-        lastEntry(account: string): StatementEntry | undefined;
+        /** The last entries of an account's statement, the newest first. */
+        entries(account: string, count?: number): StatementEntry[];
         /** The newest payments with an order number that this site knows, of any of these cards or of all. */
         payments(reference: string, cards: string[]): WholePayment[];
         /** Like `payments`, but asks all sites, and lists those that have not answered. */

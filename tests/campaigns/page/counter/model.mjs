@@ -423,7 +423,7 @@ export class Desk {
         rules: () => this.rules,
         balance: (account) => this.ledger.balance(account),
         condition: (account) => this.ledger.balance(account),
-        lastEntry: () => undefined,
+        entries: () => [],
         payments: (reference) => structuredClone([...this.ledger.outcomes.values()].filter((one) => one.reference === reference && !one.paid_before)),
         search: () => ({ rows: [], absent: [] }),
         refunds: ({ id }) => [...this.ledger.outcomes.values()].filter((one) => one.refund_of === id).reverse(),
