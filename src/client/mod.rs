@@ -154,6 +154,7 @@ pub(crate) use paying::prepared::{BatchObjection, PreparedLegs};
 pub use paying::receipt::{OrderResult, Receipt};
 pub use paying::schedules::Sweep;
 pub(crate) use paying::sending::{SendEvent, Sent};
+pub(crate) use paying::steps::rest_id;
 pub(crate) use paying::transfers::AccountRequest;
 #[cfg(feature = "cli")]
 pub(crate) use reading::clearing::{ClearingLine, ClearingQuery};

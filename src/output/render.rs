@@ -402,9 +402,13 @@ pub(crate) fn rest_text(outcome: &json::OutcomeJson) -> String {
     [paid, rest, parts, out_of_reach, held, owed, missed].into_iter().flatten().collect()
 }
 
-/// Returns a line for each account of a receipt but the shop's own, and one for the other payments of a refunded order.
+/// Returns a line for the rest of a hold, for each account of a receipt but the shop's own, and for the other payments
+/// of a refunded order.
 pub(crate) fn receipt_lines(outcome: &json::OutcomeJson) -> String {
     let mut lines = String::new();
+    if let Some((hold, amount)) = outcome.split.rest_hold.zip(outcome.split.rest_held) {
+        lines += &format!("\nrest {} held as {hold}", outcome.payer_unit.show(amount));
+    }
     for row in outcome.split.accounts.iter().filter(|row| row.customer != Some(false)) {
         let facts = [
             Some(format!("{} has {} available", row.account, Unit::of(row.account).show(row.available))),

@@ -194,11 +194,17 @@ impl Customers {
         let node = home_of(&world.record.borrow(), from);
         let is_frozen = self.is_frozen(&world.record.borrow(), from, node);
         let mut before = Vec::new();
-        for order in &orders {
+        for (position, order) in orders.iter().enumerate() {
+            // A frozen account can pay out of its holds, and hold their money again (L20).
+            let frees_money =
+                |earlier: &Described| earlier.details.from_hold.is_some() && earlier.request.to == order.request.to;
+            let may_continue = order.details.until_ms.is_some() && orders[..position].iter().any(frees_money);
+            let needs_open_account = order.details.from_hold.is_none() && !may_continue;
+
             let mut receipts = self.receipts.borrow_mut();
             let is_new = receipts.asked(identity(order));
             let is_known = if orders.len() == 1 { receipts.approval(identity(order)) } else { None };
-            before.push((is_new && is_frozen && order.details.from_hold.is_none(), is_known));
+            before.push((is_new && is_frozen && needs_open_account, is_known));
         }
         let Some(access) = access(world, node) else { return };
         let (receipts, record) = (self.receipts.clone(), world.record.clone());

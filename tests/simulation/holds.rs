@@ -166,12 +166,17 @@ impl World {
             return;
         }
         self.counts.together += usize::from(count > 1);
-        for Described { request, details, .. } in &some {
+        for (position, Described { request, details, .. }) in some.iter().enumerate() {
             let state = |account| self.states.get(&account).copied().unwrap_or_default();
             self.counts.held += usize::from(details.until_ms.is_some());
             self.counts.paid_out += usize::from(details.from_hold.is_some());
-            // The money of a hold was promised earlier, so a frozen account can still pay it.
-            let may_pay = details.from_hold.is_some() || state(request.from) == AccountState::Open;
+            // The money of a hold was promised earlier, so a frozen account can still pay it, or hold it again.
+            let frees_money = |earlier: &Described| {
+                earlier.details.from_hold.is_some()
+                    && (earlier.request.from, earlier.request.to) == (request.from, request.to)
+            };
+            let may_continue = details.until_ms.is_some() && some[..position].iter().any(frees_money);
+            let may_pay = details.from_hold.is_some() || may_continue || state(request.from) == AccountState::Open;
             assert!(may_pay, "{} is {}", request.from, state(request.from).name());
             let is_paid = request.to.home() == me && request.amount > Amount::ZERO;
             assert!(!is_paid || state(request.to) != AccountState::Closed, "{} is closed", request.to);

@@ -166,6 +166,8 @@ export interface Outcome extends Sides {
     amount?: bigint;
     refunded?: bigint;
     rest?: bigint;
+    rest_hold?: string;
+    rest_held?: bigint;
     paid_before?: string;
     id_known?: boolean;
     kept_may_be_outdated?: boolean;

@@ -22,6 +22,7 @@ export interface Fields extends Partial<Record<'id' | 'account' | 'reference' | 
     amount?: Amount | string;
     total?: Amount | string;
     up_to?: boolean;
+    keep?: boolean;
 }
 
 export interface Change {
@@ -85,9 +86,11 @@ export interface ReleaseHoldParams {
 
 export interface ChargeHoldParams extends ReleaseHoldParams, Paying {
     amount: Amount;
+    /** Keeps the rest reserved. The result has its id in `rest_hold`. */
+    keep?: boolean;
 }
 
-export interface AdjustHoldParams extends Omit<ChargeHoldParams, 'metadata'> {
+export interface AdjustHoldParams extends Omit<ChargeHoldParams, 'metadata' | 'keep'> {
     until?: Date;
 }
 
@@ -194,7 +197,11 @@ export function checkRows(rows: PreparedRequest[]): void {
     if (rows.some(({ path }) => path !== 'transfers' && path !== 'refunds' && !chargedHold(path))) {
         throw new TypeError('A batch takes only payments, charges and refunds, and they cannot have their own `wait`.');
     }
-    for (const { body } of rows) checkReference(JSON.parse(body));
+    for (const { body } of rows) {
+        const fields: Fields = JSON.parse(body);
+        checkReference(fields);
+        if (fields.keep) throw new TypeError('A batch cannot keep the rest of a hold. Send such a charge on its own.');
+    }
 }
 
 /** `P` is the return type of calls that pay, `C` that of other changes, and `O` the type of their options. */
@@ -246,7 +253,7 @@ export abstract class Operations<P, C, O = CallOptions> {
     /** Pays out of a hold, and frees the rest. A charge of 0 only releases the hold, and stores no metadata. */
     chargeHold({ hold, amount, ...rest }: ChargeHoldParams, options?: O): P {
         return this.submit(() => {
-            const terms = { amount: digits(amount), metadata: amount ? rest.metadata : undefined };
+            const terms = { amount: digits(amount), metadata: amount ? rest.metadata : undefined, keep: rest.keep || undefined };
             return build(`holds/${segment(hold)}/charge`, { ...rest, ...terms });
         }, options) as P;
     }

@@ -17,6 +17,10 @@ interface Approval extends Answer {
     settled: boolean;
     /** With `up_to`, the part of the requested amount that was not paid or held. */
     rest: bigint;
+    /** After a charge with `keep`, the id of the hold that reserves the rest. Absent if nothing is left. */
+    rest_hold?: string;
+    /** The amount of `rest_hold`, or 0. */
+    rest_held?: bigint;
 }
 
 /** The payment or the refund was made. */
@@ -102,7 +106,7 @@ export function isApproved(result?: Result): result is Paid | Refunded | Done {
 
 /** Converts an outcome of the API. An outcome that this version does not know is `unknown`. */
 export function readResult(raw: Outcome, isPayment: boolean): Result {
-    const { id, accounts = [], amount = 0n, refunded = 0n, rest = 0n } = raw;
+    const { id, accounts = [], amount = 0n, refunded = 0n, rest = 0n, rest_hold, rest_held = 0n } = raw;
     if (raw.outcome === 'approved') {
         // The fields are listed, because spreading objects is slow enough to show in the cost of a payment.
         const repeated = Boolean(raw.paid_before);
@@ -111,14 +115,16 @@ export function readResult(raw: Outcome, isPayment: boolean): Result {
             const { hold_state, state, still_frozen = false, not_heard = [] } = raw;
             return { status: 'done', amount, hold_state, state, still_frozen, not_heard, id, repeated, settled, rest, accounts, raw };
         }
-        if (refunded > 0n && refunded >= amount) return { status: 'refunded', refunded, id, repeated, settled, rest, accounts, raw };
+        if (refunded > 0n && refunded >= amount) {
+            return { status: 'refunded', refunded, id, repeated, settled, rest, rest_hold, rest_held, accounts, raw };
+        }
 
         const { other_payments = [], balance, balance_incomplete = false, kept_may_be_outdated = false } = raw;
         const parts = (raw.parts ?? []).map((part) =>
             serializable({ from: accountOf(part, 'from'), to: accountOf(part, 'to'), amount: part.amount ?? 0n, balance: part.balance }));
         return {
             status: 'paid', amount: amount - refunded, refunded, kept_may_be_outdated, balance, balance_incomplete, parts,
-            other_payments, id, repeated, settled, rest, accounts, raw,
+            other_payments, id, repeated, settled, rest, rest_hold, rest_held, accounts, raw,
         };
     }
 

@@ -19,7 +19,8 @@ export async function search(call: Call, row: Row): Promise<void> {
         const found = await lookUp(call, id, { from: account });
         const sale = found.refund_of ? await lookUp(call, found.refund_of) : found;
         if (found.outcome !== 'approved' || sale.outcome !== 'approved') return;
-        if (intent.isMadeBy(found, sale)) return row.onSearch(found);
+        // A search does not find the rest of a step, so its result stays unknown until a node repeats it.
+        if (intent.isMadeBy(found, sale)) return intent.fields.keep ? undefined : row.onSearch(found);
     }
 
     if (matches.cut_short || matches.not_heard?.some((site) => intent.mayBeDecidedAt(site))) return;

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use super::leg::LegKind;
+use super::steps::ChargedHold;
 use crate::client::short::Planned;
 use crate::ledger::card_sale::SaleKind;
 use crate::ledger::payment_entries::{LeastPaid, pays};
@@ -56,6 +57,7 @@ pub(crate) struct CheckedLeg {
     /// True if the caller has chosen the id, which the client then never replaces.
     pub(crate) is_id_given: bool,
     pub(crate) planned: Option<Box<Planned>>,
+    pub(crate) charged_hold: Option<Box<ChargedHold>>,
     /// The questions about the key of a payment, if nobody has asked them yet. Its calls carry them (K6).
     pub(crate) key_questions: Option<Arc<KeyQuestions>>,
 }
@@ -78,6 +80,7 @@ impl CheckedLeg {
             may_omit_payers: false,
             is_id_given: false,
             planned: None,
+            charged_hold: None,
             key_questions: None,
         }
     }

@@ -9,7 +9,7 @@ use futures_util::future::{BoxFuture, join_all};
 use super::checked_leg::CheckedLeg;
 use super::leg::{LegKind, OneLeg, OrderError};
 use crate::client::{Client, ClientError};
-use crate::ledger::exclusions::REPLACED_HOLD_AMONG_LEGS;
+use crate::ledger::exclusions::{REPLACED_HOLD_AMONG_LEGS, STEP_AMONG_LEGS};
 use crate::ledger::extras::TOGETHER_MAX;
 
 /// The legs of an order after their checks.
@@ -58,6 +58,7 @@ impl Client {
             OneLeg { kind: LegKind::ReplaceHold(_), .. } => {
                 Err(OrderError::Excluded(REPLACED_HOLD_AMONG_LEGS.to_string()))
             }
+            OneLeg { kind: LegKind::Step, .. } => Err(OrderError::Excluded(STEP_AMONG_LEGS.to_string())),
             OneLeg { manner, site, from, .. } if is_group_alone && !manner.is_alone => {
                 let manner = manner.alone();
                 let site = site.or(Some(from.first().home()));

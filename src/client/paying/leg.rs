@@ -5,6 +5,7 @@
 use std::collections::BTreeSet;
 
 use super::checked_leg::{CheckedLeg, SiteChoice, TopUp};
+use super::steps::ChargedHold;
 use crate::client::short::Planned;
 use crate::client::{ClientError, Lookup};
 use crate::ledger::exclusions::LegOptions;
@@ -22,6 +23,8 @@ pub(crate) enum LegKind {
     Hold,
     /// Releases the hold with this id, and makes a new one in the same step.
     ReplaceHold(TransferId),
+    /// Charges the hold in the details, and holds the rest again.
+    Step,
     /// Pays 0, and only records its reference.
     Record,
 }
@@ -63,6 +66,8 @@ pub struct OneLeg {
     pub(crate) planned: Option<Box<Planned>>,
     /// True if the leg has all that the bank knows of the hold which it ends.
     pub(crate) knows_hold: bool,
+    /// Set for a step whose hold the client has looked up.
+    pub(crate) charged_hold: Option<Box<ChargedHold>>,
     /// True if the payee is opened first.
     pub(crate) opens_payee: bool,
     /// True if the leg is not to be decided alone, even for a till.
@@ -104,6 +109,9 @@ pub enum OrderError {
     /// A refund that names only its payment has no reference.
     #[error("A refund needs its own reference, so that a retry does not refund twice.")]
     NoReference,
+    /// A charge with [`keep`](crate::client::Order::keep) lacks this.
+    #[error("A charge that keeps the rest of its hold needs {0}.")]
+    InvalidStep(&'static str),
     /// The payment to refund was not found among those that the client may read. These sites were unreachable.
     #[error(
         "No payment with this reference or id was found. If you named a payer, only its payments count. {}{}",
@@ -170,6 +178,7 @@ impl OrderError {
         match self {
             Self::Client(error) => error.code(),
             Self::Name(_) | Self::Metadata(_) | Self::NoReference | Self::NothingToGiveUp => "usage",
+            Self::InvalidStep(_) => "usage",
             Self::Site(SiteError::SameAccount) => "same_account",
             Self::Site(_) | Self::NoSite => "at",
             Self::Details(_) | Self::Excluded(_) | Self::Homes(..) | Self::GroupTooLarge => "details",
@@ -215,6 +224,7 @@ impl OneLeg {
             lookup: None,
             planned: None,
             knows_hold: false,
+            charged_hold: None,
             opens_payee: false,
             declines_alone: false,
             position: None,
@@ -252,6 +262,9 @@ impl OneLeg {
         let Self { from, to, site, amount, price, manner, details, .. } = self;
         if let Some(error) = self.fault.as_deref() {
             return Err(error.clone());
+        }
+        if self.kind == LegKind::Step {
+            self.check_step()?;
         }
 
         let details = details.clone().for_amount(*amount);
@@ -305,6 +318,7 @@ impl OneLeg {
             may_omit_payers: !self.knows_hold,
             is_id_given: self.id.is_some(),
             planned: self.planned.clone(),
+            charged_hold: self.charged_hold.clone(),
             key_questions: None,
         })
     }

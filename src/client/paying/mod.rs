@@ -29,6 +29,7 @@ mod rows;
 pub(super) mod schedules;
 pub(super) mod sending;
 mod states;
+pub(super) mod steps;
 mod successors;
 pub(super) mod transfers;
 mod unrefunded;

@@ -142,6 +142,15 @@ impl Order {
         Self::of(OneLeg::short(None, Some(amount))).with(|leg| leg.details.from_hold = Some(hold))
     }
 
+    /// Makes [`Order::charge_hold`] a *step*, which atomically keeps the rest of the hold reserved. The rest has a new
+    /// id, [`rest_hold`](super::receipt::Receipt::rest_hold), which the next step, charge or release must name.
+    ///
+    /// Each step needs its own [reference](Order::reference), and the permission to debit the payers. If a step is
+    /// refused, the hold stays whole.
+    pub fn keep(self) -> Self {
+        self.with(OneLeg::keep_rest)
+    }
+
     /// Creates an order that ends the hold with this id without a payment.
     pub fn release_hold(hold: TransferId) -> Self {
         Self::charge_hold(hold, Amount::ZERO)

@@ -48,6 +48,7 @@ pub enum OrderResult {
 /// | Approved payment | `id`, `amount`, `balance`, `accounts` |
 /// | Payment in part, or by several payers | `paid`, `rest`, `parts`, `balances`, `out_of_reach` |
 /// | Retry of an approved order | `paid_before`, `id_known`, `refunded`, `kept`, `kept_may_be_outdated`, `hold_state`, `may_be_charged`, `until_ms`, `state` |
+/// | Step of a hold | `rest_hold`, `rest_held` |
 /// | Top-up or refund | `payee_balance`, `other_payments` |
 /// | Change of an account | `not_heard`, `can_still_pay`, `still_frozen`, `left_behind`, `affected_refills`, `swept` |
 /// | Refusal | `obstacle`, `would_suffice`, `payable`, `waiting`, `ids_from_ms`, `site_clock_ms` |
@@ -90,6 +91,11 @@ pub struct Receipt {
     pub payee_balance: Option<PayerBalance>,
     /// The balance of each account, if `balance` or `payee_balance` is the sum of several.
     pub balances: BTreeMap<AccountId, Amount>,
+    /// After a charge with [`keep`](crate::client::Order::keep), the id of the hold that reserves the rest. `None` if
+    /// nothing is left. A retry has the same id, even if that hold has ended since.
+    pub rest_hold: Option<TransferId>,
+    /// The amount of `rest_hold`.
+    pub rest_held: Option<Amount>,
     /// The current state of a hold that an earlier attempt made.
     pub hold_state: Option<HoldState>,
     /// True if `hold_state` says that the hold has ended, but the client could not check whether it was charged.
@@ -231,6 +237,8 @@ impl Receipt {
             other_payments: Vec::new(),
 
             // Holds
+            rest_hold: None,
+            rest_held: None,
             hold_state: None,
             may_be_charged: false,
             until_ms: None,

@@ -11,6 +11,7 @@ use futures_util::future::BoxFuture;
 use futures_util::stream::iter;
 
 use super::checked_leg::CheckedLeg;
+use super::leg::LegKind;
 use crate::client::attempt::GRACE;
 use crate::client::error::NodeError;
 use crate::client::{Client, ClientError, Outcome, Payer, ReadLevel, Receipt, Referred, Unknown, Why};
@@ -107,7 +108,8 @@ impl Client {
 
             let earlier = legs.iter().zip(&mut *results).filter(|(leg, result)| match result {
                 Ok(receipt) => self.needs_search(leg, receipt),
-                Err(ClientError::Conflict(_)) => !together && leg.details.is_invoice(),
+                // A payment that a search finds has no rest, so it is no answer to a step.
+                Err(ClientError::Conflict(_)) => !together && leg.kind != LegKind::Step && leg.details.is_invoice(),
                 Err(_) => false,
             });
             let descriptions: Vec<_> = earlier.map(|(leg, result)| self.describe(leg, result, together)).collect();
@@ -200,9 +202,17 @@ impl Client {
         match history.reported_by_retry(recognized, |index| leg.is_paid_with(&entries[index], &entries)) {
             Reported::Duplicate(index) => match self.receipt_of_earlier(leg, &entries[index], &history, index).await {
                 Ok(remaining) => {
-                    let Receipt { balance, id_known, kept_may_be_outdated, .. } = *receipt;
+                    let Receipt { balance, id_known, kept_may_be_outdated, rest_hold, rest_held, .. } = *receipt;
                     let accounts = std::mem::take(&mut receipt.accounts);
-                    *receipt = Receipt { balance, accounts, id_known, kept_may_be_outdated, ..remaining };
+                    *receipt = Receipt {
+                        balance,
+                        accounts,
+                        id_known,
+                        kept_may_be_outdated,
+                        rest_hold,
+                        rest_held,
+                        ..remaining
+                    };
                 }
                 Err(error) => {
                     *receipt = maybe_refunded(leg, &error);

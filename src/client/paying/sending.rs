@@ -123,6 +123,9 @@ impl Client {
         if let [hold @ CheckedLeg { kind: LegKind::ReplaceHold(old), .. }] = legs {
             return vec![self.replace_hold(*old, hold, delivery).await];
         }
+        if let [step @ CheckedLeg { kind: LegKind::Step, .. }] = legs {
+            return vec![self.charge_step(step, delivery).await];
+        }
         if legs.iter().any(|leg| self.may_need_search(leg)) {
             return self.decide_after_search(legs, delivery).await;
         }

@@ -6,7 +6,8 @@ use std::time::Duration;
 use super::{Till, search_time};
 use crate::client::paying::holds::holders;
 use crate::client::paying::leg::reference_kind;
-use crate::client::{Client, Delivery, Findings, OneLeg, OrderError, Payer, Referred};
+use crate::client::paying::steps::ChargedHold;
+use crate::client::{Client, Delivery, Findings, LegKind, OneLeg, OrderError, Payer, Referred};
 use crate::ledger::payment_entries::position_in;
 use crate::ledger::{Found, ReferenceKind, Verdict};
 use crate::types::{AccountId, AccountList, Amount, NodeId, TransferId};
@@ -41,7 +42,8 @@ impl Client {
         Ok(())
     }
 
-    /// Searches for the hold that a leg ends. A replacement gets the expiry time and the note that it leaves out.
+    /// Searches for the hold that a leg ends. A replacement gets the expiry time and the note that it leaves out, and a
+    /// step gets the terms for its rest.
     async fn find_hold_to_end(
         &self,
         leg: &mut OneLeg,
@@ -73,17 +75,22 @@ impl Client {
             return Err(OrderError::HiddenPayers);
         }
 
+        let site = hold.from.home();
+        let amount = findings.receipt_with(hold).and_then(|whole| whole.amount).unwrap_or(hold.amount);
+        let old = hold.details.clone().unwrap_or_default();
         if leg.kind.is_hold() {
-            let old = hold.details.clone().unwrap_or_default();
             leg.details.until_ms = leg.details.until_ms.or(old.until_ms);
             leg.details.note = leg.details.note.take().or(old.note);
+        } else if leg.kind == LegKind::Step {
+            let until_ms = old.until_ms.ok_or_else(|| OrderError::NotAllHeard([site].into()))?;
+            leg.charged_hold = Some(ChargedHold { amount, until_ms, note: old.note }.into());
         }
 
         Ok(KnownHold {
-            site: hold.from.home(),
+            site,
             payers: AccountList::new(listed_payers(&findings, hold).into_iter().map(|part| part.whole()))?,
             payee: hold.to,
-            amount: findings.receipt_with(hold).and_then(|whole| whole.amount).unwrap_or(hold.amount),
+            amount,
         })
     }
 

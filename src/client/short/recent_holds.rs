@@ -116,8 +116,8 @@ impl Client {
     /// Returns and forgets the hold with this id, if a leg charges or releases it without naming another site. The
     /// retry of that leg searches for it.
     pub(super) fn take_recent_hold(&self, id: TransferId, leg: &OneLeg) -> Option<KnownHold> {
-        // A replacement also needs the expiry time and the note.
-        if leg.kind.is_hold() {
+        // A replacement and a step also need the expiry time and the note.
+        if leg.kind != LegKind::Transfer {
             return None;
         }
         let hold = self.directory.recent_holds.get()?.remove(id)?;

@@ -40,6 +40,7 @@ enum OrderKind {
     Hold,
     Replacement(TransferId),
     Charge(TransferId),
+    Step(TransferId),
     Release(TransferId),
     Refund,
     /// A refund, by the name under which its sale is searched. Its payers are those of the sale.
@@ -217,6 +218,7 @@ fn kind_of(leg: &OneLeg) -> OrderKind {
     match (leg.kind, leg.details.from_hold) {
         (LegKind::ReplaceHold(old), _) => OrderKind::Replacement(old),
         (LegKind::Hold, _) => OrderKind::Hold,
+        (LegKind::Step, Some(hold)) => OrderKind::Step(hold),
         (_, Some(hold)) if leg.amount == Amount::ZERO => OrderKind::Release(hold),
         (_, Some(hold)) => OrderKind::Charge(hold),
         _ if leg.details.is_refund() => OrderKind::Refund,
@@ -258,6 +260,20 @@ impl RefusedIds {
 mod tests {
     use super::*;
     use crate::output::json::ReasonJson;
+
+    #[test]
+    fn l19_the_refusal_of_a_step_does_not_end_the_final_charge_in_its_place() {
+        let charge = Order::charge_hold(7.into(), Amount::new(5)).reference("job");
+        let [step, last] = [charge.clone().keep().legs, charge.legs];
+        let attempt = |leg| LegAttempt { sent: leg, prepared: leg };
+
+        let reason = ReasonJson::new(&Refusal::SiteLimit, None);
+        let mut refusals = Refusals::new(None, Arc::default());
+        refusals.record(attempt(&step), &OutcomeJson::without_entry(1.into(), OutcomeCode::Refused, reason));
+
+        let waiting = Refusals { of_others: vec![refusals.own.into()], ..Refusals::new(None, refusals.ids) };
+        assert_eq!([&step, &last].map(|leg| waiting.intent(attempt(leg))), [Intent::GiveUp, Intent::Pay]);
+    }
 
     #[test]
     fn r20_r22_the_outcome_of_an_attempt_determines_the_intent_of_the_others() {

@@ -43,12 +43,17 @@ pub(in crate::http) struct NewCharge {
     at: Option<NodeId>,
     /// Your own keys and values, by which payments are filtered and totalled. A charge of 0 does not store them.
     metadata: Option<json::NewMetadata>,
+    /// Keep the rest reserved, as a new hold whose id is `rest_hold`. Needs a `reference` or an `Idempotency-Key` of its
+    /// own, an amount above 0, and the permission to debit the payers.
+    #[serde(default)]
+    keep: bool,
 }
 
 /// Charges a hold, which ends it for all its payers.
 ///
-/// The rest of the funds is released immediately. A retry with the same `id`, `reference` or `Idempotency-Key` header
-/// returns the first answer. The key may be that of the hold. Any other charge is refused with `not_held`.
+/// The rest of the funds is released immediately, unless `keep` is set. A retry with the same `id`, `reference` or
+/// `Idempotency-Key` header returns the first answer. The key may be that of the hold. Any other charge is refused with
+/// `not_held`.
 #[utoipa::path(
     tag = "holds",
     params(("id" = TransferId, Path, description = "The id of the hold."), WaitParams, AnyKey),
@@ -69,9 +74,9 @@ pub(in crate::http) async fn charge_hold(
     waiting: web::Query<WaitParams>,
     charge: Body<NewCharge>,
 ) -> Result<HttpResponse, Problem> {
-    let NewCharge { amount, unit, reference, note, id, at, metadata } = charge.0;
+    let NewCharge { amount, unit, reference, note, id, at, metadata, keep } = charge.0;
     let amount = AmountField::Given(amount.0);
-    let charge = NewPayment { amount, unit, reference, note, id, at, metadata, ..NewPayment::default() };
+    let charge = NewPayment { amount, unit, reference, note, id, at, metadata, keep, ..NewPayment::default() };
     pay(caller, &request, waiting.terms(&request), Box::new(NewPayment { from_hold: Some(*hold), ..charge })).await
 }
 

@@ -8,7 +8,7 @@ use std::borrow::Cow;
 use serde::{Deserialize, Deserializer, de};
 use utoipa::ToSchema;
 
-use crate::client::{Client, ClientError, Details, OneLeg, OrderError};
+use crate::client::{Client, ClientError, Details, LegKind, OneLeg, OrderError};
 use crate::http::attempts::key::Key;
 use crate::http::requests::answer::Problem;
 use crate::ledger::{Manner, NOTE_BYTES_MAX, Price, REFERENCE_BYTES_MAX};
@@ -126,6 +126,9 @@ pub(in crate::http) struct NewPayment {
     /// Your own keys and values, by which payments are filtered and totalled. A retry does not change them.
     #[serde(default)]
     pub(in crate::http) metadata: Option<json::NewMetadata>,
+    /// True for a step of a hold, which only the route for charges accepts.
+    #[serde(skip)]
+    pub(in crate::http) keep: bool,
 }
 
 /// A payment is large, and would be copied by each step of the parser.
@@ -234,8 +237,9 @@ impl NewPayment {
 
         let metadata = self.metadata.take().map_or_default(|new| new.0);
         let details = Details { reference, note, refund_of, from_hold, metadata, ..Details::default() };
+        let kind = if self.keep { LegKind::Step } else { LegKind::Transfer };
         let parties = self.take_parties();
-        Ok(OneLeg { id, site, payee_site, price, manner, details, fault, opens_payee, declines_alone, ..parties })
+        Ok(OneLeg { kind, id, site, payee_site, price, manner, details, fault, opens_payee, declines_alone, ..parties })
     }
 
     /// Returns a leg with the amount, and with the accounts or their source.
@@ -300,7 +304,9 @@ pub(super) fn is_failed_search(error: &OrderError) -> bool {
 pub(super) fn unsendable_row(leg: &OneLeg, error: OrderError, client: &Client) -> Result<Box<OutcomeJson>, Problem> {
     let kind = match &error {
         OrderError::Client(ClientError::Conflict(_)) => return Ok(key_conflict(leg, None, client)),
-        OrderError::NothingToGiveUp | OrderError::Name(_) | OrderError::NoReference => return Err(error.into()),
+        OrderError::NothingToGiveUp | OrderError::Name(_) | OrderError::NoReference | OrderError::InvalidStep(_) => {
+            return Err(error.into());
+        }
         OrderError::UnknownPayment(_)
         | OrderError::NotRefundable { .. }
         | OrderError::RefundedElsewhere(..)

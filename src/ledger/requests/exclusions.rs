@@ -38,6 +38,14 @@ pub(crate) const REPLACED_HOLD_AMONG_LEGS: Exclusion = Exclusion {
     applies_to: |_| false,
 };
 
+/// A node gets the charge and the hold of its rest as two legs, too (L19).
+pub(crate) const STEP_AMONG_LEGS: Exclusion = Exclusion {
+    subject: "a batch or a group",
+    excluded: "`keep`",
+    reason: "a charge that keeps the rest of its hold is a group of its own",
+    applies_to: |_| false,
+};
+
 const EXCLUSIONS: &[Exclusion] = &[
     Exclusion {
         subject: "a refund",
@@ -83,6 +91,7 @@ const EXCLUSIONS: &[Exclusion] = &[
         applies_to: |leg| leg.price == Price::FillTo && leg.manner.is_alone,
     },
     REPLACED_HOLD_AMONG_LEGS,
+    STEP_AMONG_LEGS,
 ];
 
 impl LegOptions<'_> {

@@ -280,6 +280,7 @@ impl From<&OrderError> for Code<'static> {
             | OrderError::GroupTooLarge
             | OrderError::Name(_)
             | OrderError::NoReference
+            | OrderError::InvalidStep(_)
             | OrderError::UnknownPayment(_)
             | OrderError::SeveralPayments(_)
             | OrderError::WholeBatch(_)

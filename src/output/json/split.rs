@@ -26,6 +26,16 @@ pub(crate) struct SplitJson {
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     #[cfg_attr(feature = "http", schema(required = false))]
     pub(crate) kept_may_be_outdated: bool,
+    /// After a charge with `keep`: the id of the hold that reserves the rest, which the next step, charge or release must
+    /// name. Absent if nothing is left.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) rest_hold: Option<TransferId>,
+    /// The amount of `rest_hold`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) rest_held: Option<Amount>,
+    /// `rest_held` as a text.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    rest_held_text: Option<Digits>,
     /// After a refund by reference: the other payments with that reference of which something is left to refund.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) other_payments: Vec<TransferId>,
@@ -206,6 +216,9 @@ impl SplitJson {
             kept: receipt.kept,
             kept_text: receipt.kept.map(Digits),
             kept_may_be_outdated: receipt.kept_may_be_outdated,
+            rest_hold: receipt.rest_hold,
+            rest_held: receipt.rest_held,
+            rest_held_text: receipt.rest_held.map(Digits),
             other_payments: receipt.other_payments.clone(),
             held,
             held_text: held.map(Digits),

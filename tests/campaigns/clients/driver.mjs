@@ -53,5 +53,5 @@ for await (const line of createInterface({ input: process.stdin })) {
         result = { raised: error instanceof TypeError ? 'invalid' : error.name, code: error.code, message: error.message, next_step: error.next_step };
     }
     // Each result must be serializable as it is. Its amounts are strings then, and the scenarios expect numbers.
-    console.log(JSON.stringify(result).replace(/"(amount|available|balance|total|held|owed|rest|refunded|paid|net|left)":"(\d+)"/g, '"$1":$2'));
+    console.log(JSON.stringify(result).replace(/"(amount|available|balance|total|held|owed|rest|rest_held|refunded|paid|net|left)":"(\d+)"/g, '"$1":$2'));
 }

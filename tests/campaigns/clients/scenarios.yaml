@@ -5,6 +5,7 @@
 #   at         the node, whose till makes the call (default: north, with TLS and the token from `paxbank invite`)
 #   settings   other settings of the client, with times in seconds
 #   save       a name for the id or the cursor of the result. $n is a number that is new in each run of a scenario
+#   save_rest  a name for the `rest_hold` of the result
 #   requests   how many requests the proxy must get
 #   ids        how many different ids these must have (default: at most one for each row)
 #   clock_lead seconds by which the proxy's Date header is ahead
@@ -94,6 +95,25 @@ a hold is adjusted, charged or released:
     expect: {status: done, hold_state: ended, amount: 0, may_be_charged: true}
   - balance: {account: card-$n}
     expect: {available: 450, held: 0}
+
+a hold is charged in steps:
+  - *sell
+  - hold: {payer: card-$n, payee: sales, amount: 300, reference: $n-1}
+    expect: {status: done, amount: 300}
+    save: hold
+  - charge_hold: &first-step {hold: $hold, amount: 100, keep: true, reference: $n-1}
+    faults: [drop]
+    expect: {status: paid, amount: 100, rest_held: 200}
+    save_rest: rest
+  - charge_hold: {hold: $hold, amount: 50, keep: true, reference: $n-2}
+    expect: {status: refused, code: not_held}
+  - batch: {rows: [{charge_hold: {hold: $rest, amount: 50, keep: true, reference: $n-2}}]}
+    expect: {raised: invalid}
+  - charge_hold: {hold: $rest, amount: 50, keep: false, reference: $n-2}
+    expect: {status: paid, amount: 50, rest_held: 0}
+  - {charge_hold: *first-step, expect: {status: paid, repeated: true, rest_hold: $rest}}
+  - balance: {account: card-$n}
+    expect: {available: 850, held: 0}
 
 a card is opened, frozen and unfrozen:
   - open_account: {account: card-$n, reference: $n-1, wait: local}

@@ -17,7 +17,8 @@ from proxy import Proxy
 
 HERE = Path(__file__).parent
 SCENARIOS = yaml.safe_load((HERE / "scenarios.yaml").read_text())
-STEP_OPTIONS = ("expect", "at", "settings", "save", "requests", "faults", "ids", "clock_lead", "site_time", "urls")
+PROXY_OPTIONS = ("requests", "faults", "ids", "clock_lead", "site_time")
+STEP_OPTIONS = ("expect", "at", "settings", "save", "save_rest", "urls", *PROXY_OPTIONS)
 runs = count(100)
 
 
@@ -73,3 +74,5 @@ def test_scenario(scenario: str, driver: subprocess.Popen[str], cluster: Cluster
         assert len(ids) == step.get("ids", min(len(ids), len(args.get("rows", [args])))), step
         if "save" in step:
             values[step["save"]] = result.get("id") or result["next"]
+        if "save_rest" in step:
+            values[step["save_rest"]] = result["rest_hold"]

@@ -1,7 +1,8 @@
 """A new node lends to holds and to pack accounts, while the other two voters run the last release.
 
 The customer's home A is down, so the old voter B must vote for each of the lender's blocks. A then has to apply those
-blocks, and to give up the money for the debts. Finally the lender rolls back, while a borrowed hold is still open.
+blocks, and to give up the money for the debts. Finally the lender rolls back, while a borrowed hold is still open,
+and a new client charges that hold in steps.
 """
 
 from pathlib import Path
@@ -42,7 +43,9 @@ class NewLender:
         self.nodes.kill("C")
         self.nodes.start("C", self.old)
         self.nodes.settle(self.old)
-        self.nodes.run(self.old, f"charge {open_hold} 4")
+        rest = self.nodes.run(self.new, f"charge {open_hold} 3 --keep --reference step")["rest_hold"]
+        assert self.nodes.run(self.new, f"charge {open_hold} 3 --keep --reference step")["rest_hold"] == rest
+        self.nodes.run(self.old, f"charge {rest} 1")
         self.expect_totals({PLAN: 0, PACKS: 38, "float@C": 100})
 
         for program in (self.old, self.new):

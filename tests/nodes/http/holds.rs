@@ -312,3 +312,40 @@ async fn l18_the_pay_out_of_a_replaced_card_is_refused_and_names_the_new_card() 
     assert_eq!(http.post("/v1/transfers", &pay_out(json!("old@A"), "new@B")).await.0, 200);
     assert_eq!(http.post("/v1/transfers", &pay_out(json!("new@B"), "C")).await.1["amount"], 50);
 }
+
+#[tokio::test]
+async fn l19_a_step_needs_a_key_and_only_the_short_form_keeps_the_rest() {
+    let bank = bank(100, &["A"]).await;
+    let http = Http::of(&bank, "A").await;
+    let key = format!("Idempotency-Key: {}", bank.client().new_id());
+    let (_, held) = http.post_with("/v1/holds", &transfer("A", "B", 60), &[&key]).await;
+    let charge = |hold: &Value| format!("/v1/holds/{}/charge", hold.as_str().unwrap());
+
+    let long = json!({ "from": "A", "to": "B", "amount": 5, "from_hold": held["id"], "keep": true, "reference": "x" });
+    for (path, body) in [
+        (charge(&held["id"]), json!({ "amount": 5, "keep": true })),
+        (charge(&held["id"]), json!({ "amount": 0, "keep": true, "reference": "x" })),
+        ("/v1/transfers".to_owned(), long.clone()),
+        ("/v1/batches".to_owned(), json!({ "transfers": [long] })),
+    ] {
+        let (status, problem) = http.post(&path, &body).await;
+        assert_eq!((status, &problem["error"]["code"]), (400, &json!("usage")), "{body}: {problem}");
+    }
+
+    // The first step may have the key of the hold, and its copies may overlap.
+    let (path, step) = (charge(&held["id"]), json!({ "amount": 25, "keep": true, "metadata": { "job": "7" } }));
+    let headers = [key.as_str()];
+    let ((status, first), (_, copy)) =
+        join(http.post_with(&path, &step, &headers), http.post_with(&path, &step, &headers)).await;
+    assert_eq!((status, &first["amount"], &first["rest_held_text"]), (200, &json!(25), &json!("35")), "{first}");
+    assert_eq!((&copy["id"], &copy["rest_hold"]), (&first["id"], &first["rest_hold"]));
+    assert_eq!(spendable(&http, "A").await, 40);
+
+    let second = json!({ "amount": 5, "keep": true, "reference": "second", "metadata": { "job": "7" } });
+    assert_eq!(status_and_code(&http.post(&path, &second).await), (409, "not_held"));
+    let (_, second) = http.post(&format!("{}?wait=settled", charge(&first["rest_hold"])), &second).await;
+    assert_eq!((&second["rest_held"], second["height"].is_u64()), (&json!(30), true), "{second}");
+
+    let (_, old) = http.get(&format!("/v1/transfers/{}", held["id"].as_str().unwrap())).await;
+    assert_eq!((&old["hold_state"], &old["charged"]), (&json!("charged"), &json!(25)), "{old}");
+}

@@ -404,8 +404,8 @@ pub fn list(accounts: &[AccountId]) -> AccountList {
 fn every_function_of_the_builder_is_drawn() {
     let (builder, drawn) = (include_str!("../../../src/client/paying/order.rs"), include_str!("draw.rs"));
     let names = builder.split("pub fn ").skip(1).filter_map(|rest| rest.split('(').next());
-    // The campaign `tills` opens accounts, and `lost_cards` replaces them.
-    for name in names.filter(|name| !["open", "replace"].contains(name)) {
+    // The campaign `tills` opens accounts, `lost_cards` replaces them, and `steps` keeps holds.
+    for name in names.filter(|name| !["open", "replace", "keep"].contains(name)) {
         let uses = [format!(".{name}("), format!("Order::{name}("), format!("Order::{name})")];
         let is_drawn = uses.iter().any(|text| drawn.contains(text));
         assert!(is_drawn, "add Order::{name} to the orders that this file draws");

@@ -12,7 +12,7 @@ use paxos_banking::history::Chain;
 use paxos_banking::ledger::{
     Action, Bank, DebtMark, Details, DueMark, End, Entry, ExpiryRule, Period, Refill, Schedule, Term,
 };
-use paxos_banking::types::{AccountId, Amount, Height, NodeId};
+use paxos_banking::types::{AccountId, Amount, Height, NodeId, TransferId};
 use tokio::task::spawn_local;
 use tokio::time::sleep;
 
@@ -95,6 +95,12 @@ struct Audit {
     paid_until_ms: BTreeMap<AccountId, u64>,
     /// The accounts that were replaced, or have got an advance. Money may pass through them after their ends.
     passages: BTreeSet<AccountId>,
+    /// The amount and the end of each hold, by its payer and its id.
+    holds: BTreeMap<(AccountId, TransferId), (Amount, u64)>,
+    /// The money that the current group has freed from holds, and their ends, by payer and payee.
+    freed: BTreeMap<[AccountId; 2], (Amount, u64)>,
+    /// The number of entries that remain of that group.
+    group_left: u32,
     counts: Counts,
 }
 
@@ -107,13 +113,18 @@ impl Audit {
             refills: BTreeMap::new(),
             paid_until_ms: BTreeMap::new(),
             passages: BTreeSet::new(),
+            holds: BTreeMap::new(),
+            freed: BTreeMap::new(),
+            group_left: 0,
             counts: Counts::default(),
         };
         for block in (1..=chain.height().0).filter_map(|height| chain.block(Height(height))) {
             for (entry, time_ms, details) in block.entries() {
                 let details = details.cloned().unwrap_or_default();
                 let time_ms = time_ms.unwrap_or_default();
-                audit.check_payment(&entry, time_ms, &details);
+                if !audit.continues_hold(&entry, &details) {
+                    audit.check_payment(&entry, time_ms, &details);
+                }
                 audit.check_due(&entry, time_ms, &details);
                 audit.learn(&entry, &details, block.height() <= known_to_all);
             }
@@ -123,6 +134,23 @@ impl Audit {
 
     fn ends_at(&self, site: NodeId, part: AccountId) -> &[End] {
         self.ends.get(&(site, part.whole())).map_or(&[], Vec::as_slice)
+    }
+
+    /// Follows the holds. Returns true if an entry only holds again what its group has freed, and for no longer (L20).
+    fn continues_hold(&mut self, entry: &Entry, details: &Details) -> bool {
+        if self.group_left == 0 {
+            self.freed.clear();
+        }
+        self.group_left = self.group_left.max(details.together).saturating_sub(1);
+
+        let (from, to, amount) = entry.operation.triplet();
+        if let Some(&(held, until_ms)) = details.from_hold.and_then(|id| self.holds.get(&(from, id))) {
+            self.freed.insert([from, to], (held.checked_sub(amount).unwrap(), until_ms));
+        }
+
+        let Some(until_ms) = details.until_ms else { return false };
+        self.holds.insert((from, entry.operation.id), (amount, until_ms));
+        self.freed.get(&[from, to]).is_some_and(|(freed, end_ms)| amount <= *freed && until_ms <= *end_ms)
     }
 
     /// E3, E6: nothing is paid after an end, by the time of the deciding site.

@@ -9,6 +9,7 @@
 //! - `payable`: the amount that a refusal offers.
 //! - `scenes`: scripted schedules with exact results.
 //! - `shop`: a lender that is a limited site.
+//! - `steps`: borrowed holds that are charged in steps, and steps that a store has lost.
 
 mod bounds;
 mod customers;
@@ -18,6 +19,7 @@ mod pay_outs;
 mod payable;
 mod scenes;
 mod shop;
+mod steps;
 
 use std::rc::Rc;
 use std::time::Duration;
@@ -33,6 +35,7 @@ use super::packs::audit::{self, Heights};
 use super::packs::{DAY_MS, await_sweeps, rule};
 use super::{WITHIN, client, is_approved, machine, plan, plan_with_losses, settle_all, sites, survive_faults};
 use crate::advances::{LIMIT, check_debts, now_ms, skip_time, start_clock, uncollected};
+use crate::campaign::scripted;
 use crate::clients::ClientContext;
 use crate::feed::check_feed;
 use crate::network::{NetworkQuality, Set};
@@ -109,6 +112,15 @@ pub(super) async fn with_regions<T>(seed: u64, plan: Plan, story: impl AsyncFnOn
         story(regions).await
     };
     machine.run(Box::pin(told)).await
+}
+
+/// Runs a scene, which has no random choices.
+pub(super) fn play(test: &str, scene: impl AsyncFn(&mut Regions) + Sync) {
+    let played = async |mut regions| {
+        scene(&mut regions).await;
+        regions.shops.0.assert_no_violation();
+    };
+    scripted(test, || simulate(with_regions(0, roomy_plan(0), &played)));
 }
 
 /// The steps that campaigns and scenes share.

@@ -130,6 +130,14 @@ impl Scene<'_> {
         let hold = self.approve("replacement", "holds", sale(&json!({ "instead_of": hold }))).await;
         let hold = self.approve("short replacement", &format!("holds/{hold}/replace"), json!({ "amount": 4 })).await;
         self.approve("short charge", &format!("holds/{hold}/charge"), json!({ "amount": 4 })).await;
+        let mut hold = self.approve("hold of a job", "holds", sale(&json!({ "amount": 9 }))).await;
+        for name in ["first step", "second step"] {
+            let path = format!("holds/{hold}/charge");
+            let step = json!({ "amount": 3, "keep": true, "reference": name });
+            self.approve(name, &path, step.clone()).await;
+            // This retry has only the reference.
+            hold = self.post(&path, &step).await["rest_hold"].as_str().unwrap().to_owned();
+        }
         let to_return = self.approve("exchanged", "transfers", sale(&json!({ "to": "shop@B" }))).await;
         let rows = [sale(&json!({})), json!({ "of": to_return, "reference": "exchange" })].map(|row| self.with_id(row));
         self.approve("exchange", "batches", json!({ "transfers": rows, "together": true })).await;
@@ -255,6 +263,8 @@ fn r10_every_retry_has_the_same_description_wherever_its_approval_is_found() {
         assert!(remembered.values().all(|outcome| outcome["outcome"] == "approved"), "{remembered:#?}");
         let states = ["open", "charged", "released"].map(|name| &remembered[&format!("{name} hold 0")]["hold_state"]);
         assert_eq!(states, ["open", "charged", "ended"]);
+        assert_eq!(["first step 0", "second step 0"].map(|name| remembered[name]["rest_held"].clone()), [6, 3]);
+        assert_eq!(remembered["first step 0"]["rest_hold"], remembered["second step 0"]["from_hold"]);
         assert_eq!(["plain 0", "charge 0", "up to 0"].map(|name| remembered[name]["kept"].clone()), [2, 1, 3]);
 
         let mut wrong = Vec::new();
@@ -310,6 +320,8 @@ async fn retry_changed_requests(scene: &mut Scene<'_>) {
         json!({ "from_hold": id_of("open hold") }),
         json!({ "from_hold": null }),
         json!({ "instead_of": id_of("open hold") }),
+        json!({ "keep": true }),
+        json!({ "keep": false }),
         json!({ "state": "frozen" }),
         json!({ "expires_ms": now_ms() + 3_600_000 }),
     ];

@@ -107,6 +107,8 @@ def batch_row(request: Request) -> Json:
 
     body: Json = json.loads(request.body)
     check_reference(body)
+    if body.get("keep"):
+        raise ValueError("A batch cannot keep the rest of a hold. Send such a charge on its own.")
     return body | {"from_hold": unquote(charge[1])} if charge else body
 
 
@@ -199,11 +201,17 @@ class Operations(ABC, Generic[P, C]):
         path = f"holds/{segment(hold)}/replace"
         return self._change(path, amount=amount, reference=reference, until_ms=milliseconds(until), **options)
 
-    def charge_hold(self, hold: str, amount: int, *, reference: str, **options: Unpack[PaymentOptions]) -> P:
-        """Pays out of a hold, and frees the rest. A charge of 0 only releases the hold, and stores no metadata."""
+    def charge_hold(
+        self, hold: str, amount: int, *, reference: str, keep: bool = False, **options: Unpack[PaymentOptions]
+    ) -> P:
+        """Pays out of a hold, and frees the rest. A charge of 0 only releases the hold, and stores no metadata.
+
+        With `keep`, the rest stays reserved, and the result has its id in `rest_hold`.
+        """
         if amount == 0:
             options.pop("metadata", None)
-        return self._pay(f"holds/{segment(hold)}/charge", amount=amount, reference=reference, **options)
+        path = f"holds/{segment(hold)}/charge"
+        return self._pay(path, amount=amount, reference=reference, keep=keep or None, **options)
 
     def release_hold(self, hold: str, *, reference: str, deadline: float | None = None) -> C:
         """Ends a hold without a payment."""

@@ -26,6 +26,10 @@ class _Approval(_Result):
     """True if a majority of the voters is known to have stored the change."""
     rest: int = 0
     """With `up_to`, the part of the requested amount that was not paid or held."""
+    rest_hold: str | None = None
+    """After a charge with `keep`, the id of the hold that reserves the rest, or None if nothing is left."""
+    rest_held: int = 0
+    """The amount of `rest_hold`."""
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -175,6 +175,9 @@ class Session:
             if found["outcome"] != "approved" or sale["outcome"] != "approved":
                 return
             if intent.is_made_by(found, sale):
+                # A search does not find the rest of a step, so its result stays unknown until a node repeats it.
+                if intent.body.get("keep"):
+                    return
                 with orders_lock():
                     return row.on_search(found)
 

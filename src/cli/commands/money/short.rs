@@ -25,7 +25,8 @@ and nothing sent, 4 outcome unknown or not settled in time: retry with the same 
 --id.";
 
 const CHARGE_EXAMPLES: &str = "Examples:
-  paxbank charge ID 80       charges 80 of the hold with this id, and releases the rest";
+  paxbank charge ID 80                             charges 80 of the hold with this id, and releases the rest
+  paxbank charge ID 30 --keep --reference job-7    charges 30, and prints the id of the hold that keeps the rest";
 
 const ADJUST_EXAMPLES: &str = "Examples:
   paxbank adjust ID 150                   raises the hold with this id to 150
@@ -104,7 +105,7 @@ impl Refund {
     }
 }
 
-/// Charges a hold, and releases the rest of it.
+/// Charges a hold, and releases or keeps the rest of it.
 #[derive(Args)]
 #[command(before_long_help = CHARGE_EXAMPLES, after_long_help = HOLD_NOTES)]
 pub(in crate::cli) struct Charge {
@@ -113,13 +114,19 @@ pub(in crate::cli) struct Charge {
     /// The amount to charge, at most the amount that is held. 0 releases the hold.
     #[arg(value_parser = parse_amount, allow_negative_numbers = true)]
     amount: TypedAmount,
+    /// Keep the rest held, under a new id. Each such step needs its own --reference.
+    #[arg(long)]
+    keep: bool,
     #[command(flatten)]
     order: OrderArgs,
 }
 
 impl Charge {
     pub(in crate::cli::commands) async fn run(self) -> Result<Finished, CommandFailure> {
-        let leg = OneLeg { details: Details::default().out_of(self.hold), ..OneLeg::short(None, None) };
+        let mut leg = OneLeg { details: Details::default().out_of(self.hold), ..OneLeg::short(None, None) };
+        if self.keep {
+            leg.keep_rest();
+        }
         self.order.send(leg, Some(self.amount)).await
     }
 }

@@ -135,13 +135,14 @@ pub(super) fn has_room_for_holds(local: &LocalBank, count: usize) -> bool {
 }
 
 /// Returns why a request fails even if the payer has enough money: because of a hold that it names, its end time,
-/// or the state of an account.
+/// or the state of an account. A hold that `is_continuation` reserves only money that was promised before (L20).
 pub(super) fn restriction(
     local: &LocalBank,
     clock: &Clock,
     request: &Request,
     details: Option<&Details>,
     accounts: TransferAccounts,
+    is_continuation: bool,
 ) -> Option<Refusal> {
     let Some(Details { until_ms, from_hold, .. }) = details else {
         return account_restriction(local, request, accounts);
@@ -151,10 +152,10 @@ pub(super) fn restriction(
         // The request names no hold: it is a payment, or a new hold if it has an end time.
         let is_over = until_ms.is_some_and(|until_ms| until_ms <= clock.wall_ms());
         // Only a pay-out to the card that replaces it may take money out of a frozen account.
-        let empties_frozen = details.is_some_and(Details::replaces_payer);
+        let passes_freeze = is_continuation || details.is_some_and(Details::replaces_payer);
         let restriction = account_restriction(local, request, accounts);
         return restriction
-            .filter(|refusal| !(empties_frozen && *refusal == Refusal::Frozen))
+            .filter(|refusal| !(passes_freeze && *refusal == Refusal::Frozen))
             .or(is_over.then_some(Refusal::TooLate));
     };
 

@@ -7,18 +7,9 @@ use paxos_banking::ledger::{DebtMark, Obstacle};
 use paxos_banking::types::{AccountList, TransferId};
 
 use super::*;
-use crate::campaign::scripted;
 use crate::faults::Nemesis;
 use crate::stories::lost_sales::replace_store;
 use crate::stories::packs::audit::approvals_in;
-
-fn play(test: &str, scene: impl AsyncFn(&mut Regions) + Sync) {
-    let played = async |mut regions| {
-        scene(&mut regions).await;
-        regions.shops.0.assert_no_violation();
-    };
-    scripted(test, || simulate(with_regions(0, roomy_plan(0), &played)));
-}
 
 pub fn sale(payers: impl Into<AccountList>, site: NodeId, price: u64) -> Order {
     Order::pay(payers, AccountId::of_node(site), Amount::new(price)).at(site).alone()
@@ -34,7 +25,7 @@ fn charge(hold: TransferId, payers: impl Into<AccountList>, site: NodeId, price:
 
 impl Regions {
     /// Returns the id of an order, which must be approved.
-    async fn id_of(&self, order: Order) -> TransferId {
+    pub async fn id_of(&self, order: Order) -> TransferId {
         let id = self.bank.new_id();
         self.approve(order.id(id)).await;
         id
@@ -57,7 +48,7 @@ impl Regions {
     }
 
     /// Returns the settled advances.
-    fn advances(&self) -> Vec<u64> {
+    pub fn advances(&self) -> Vec<u64> {
         let approvals = approvals_in(&self.shops.0.record.borrow().chain);
         approvals.iter().filter(|one| one.details.debt == Some(DebtMark::Advance)).map(|one| one.units()).collect()
     }
@@ -68,7 +59,7 @@ impl Regions {
         self.fail(site, failure).await;
     }
 
-    async fn lose_store_of_c(&mut self) {
+    pub async fn lose_store_of_c(&mut self) {
         replace_store(&mut Nemesis::new(&mut self.shops.0, &self.plan, &self.context)).await;
         self.recover().await;
     }

@@ -5,7 +5,6 @@ use paxos_banking::client::{ClientOptions, OrderResult, Refusal};
 use paxos_banking::ledger::DebtMark;
 
 use super::*;
-use crate::campaign::scripted;
 use crate::limited::limits;
 use crate::shops::join;
 use crate::sites::node;

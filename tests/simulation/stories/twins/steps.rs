@@ -437,9 +437,12 @@ impl Pair {
             false => (Kind::Other, self.name_for(&hold, ["release of an old hold", "release"])),
         };
 
+        // A limited site refuses a step by the debts of the hold's own card (L21).
+        let is_step = amount.is_multiple_of(2) && sites().contains(&visit.site);
         let order = move |terms: Terms| {
             let id = hold.ids[terms.twin];
             match (is_charged, is_short) {
+                (true, true) if is_step => Order::charge_hold(id, terms.amount).keep(),
                 (true, true) => Order::charge_hold(id, terms.amount),
                 (true, false) => visit.place(Order::charge(id, terms.card, till(visit.site), terms.amount)),
                 (false, true) => Order::release_hold(id),

@@ -22,7 +22,7 @@ use self::revived::RevivedCards;
 use super::RunFile;
 use super::earlier::serving_site;
 use crate::cli::{CommandFailure, Finished, Output, remark};
-use crate::client::{Client, HoldState};
+use crate::client::{Client, HoldState, rest_id};
 use crate::input::approvals::{self, ApprovalKind, LostApproval};
 use crate::input::table::TableOptions;
 use crate::ledger::entry::EXPIRY_ID;
@@ -51,6 +51,9 @@ struct TableReplay<'a> {
     paid_again: BTreeMap<(TransferId, AccountId), TransferId>,
     /// The holds that a row charges or releases.
     ending_holds: BTreeSet<TransferId>,
+    /// The holds that would have continued a hold whose charge was refused. That hold may have been charged since, for
+    /// the whole job, so their charges must not be paid in another way (L19).
+    blocked_holds: BTreeSet<TransferId>,
 }
 
 impl RunFile {
@@ -133,8 +136,15 @@ async fn make_all(
     let approvals: &[_] = &approvals.iter().cloned().map(with_usable_id).collect::<Vec<_>>();
     let earlier = SinceLoss::find(client, approvals, within).await?;
     let ending_holds = approvals.iter().filter_map(|approval| approval.details.from_hold).collect();
-    let mut replay =
-        TableReplay { client, within, rows: approvals, earlier, paid_again: BTreeMap::new(), ending_holds };
+    let mut replay = TableReplay {
+        client,
+        within,
+        rows: approvals,
+        earlier,
+        paid_again: BTreeMap::new(),
+        ending_holds,
+        blocked_holds: BTreeSet::new(),
+    };
     let mut is_stuck = false;
     let mut sales = RepeatedSales::default();
     let mut revived = RevivedCards::new(client.expiry_rules(within).await?);
@@ -146,6 +156,9 @@ async fn make_all(
             is_stuck |= end.is_undecided();
             if let Some(other) = end.approved_id().filter(|id| *id != approval.id) {
                 replay.paid_again.insert((approval.id, approval.to()), other);
+            }
+            if (end.is_refused() || end.is_conflict()) && (is_rest(approval, step) || replay.is_blocked(step)) {
+                replay.blocked_holds.extend(approval.details.begins_hold().then_some(approval.id));
             }
             sales.record(approval, &end, &replay.earlier);
             revived.add_sweeps(client, approval, &mut end).await;
@@ -172,6 +185,11 @@ fn with_usable_id(mut row: LostApproval) -> LostApproval {
 /// Returns the account that got the payment which a row refunds (C6).
 fn seller_of(refund: &LostApproval) -> AccountId {
     refund.details.paid_to.as_deref().copied().unwrap_or(refund.from())
+}
+
+/// Returns true if a row holds the rest of a charge of its group (L19).
+fn is_rest(row: &LostApproval, group: &[LostApproval]) -> bool {
+    row.kind == ApprovalKind::Hold && group.iter().any(|charge| rest_id(charge.id) == row.id)
 }
 
 impl TableReplay<'_> {
@@ -224,24 +242,53 @@ impl TableReplay<'_> {
 
     /// Adapts the rows of a step that has failed to what has happened since the loss. Returns true if any is changed.
     async fn adapt(&self, step: &[LostApproval], rows: &mut [Option<ReplayRow>]) -> bool {
-        let mut is_changed = false;
-        for (lost, slot) in step.iter().zip(rows) {
-            let Some(row) = slot else { continue };
-            let Some(hold) = row.approval.details.from_hold else {
-                // The payers may have other balances now.
-                row.divided_among = if step.len() == 1 { self.payers_of(lost) } else { None };
-                is_changed |= row.divided_among.is_some();
-                continue;
+        if self.is_blocked(step) && step.iter().any(|lost| lost.kind != ApprovalKind::Release) {
+            return false;
+        }
+
+        // A charge of one payer has ended the hold for the others, too.
+        let mut states = Vec::new();
+        let mut charged_holds = BTreeSet::new();
+        for row in rows.iter() {
+            let state = match row.as_ref().and_then(|row| Some((row.approval.details.from_hold?, row.approval.from())))
+            {
+                Some((hold, payer)) => self.state_of_hold(hold, payer).await.map(|state| (hold, state)),
+                None => None,
             };
-            match (lost.kind, self.state_of_hold(hold, lost.from()).await) {
-                (ApprovalKind::Release, Some(HoldState::Ended | HoldState::Charged { .. })) => *slot = None,
+            if let Some((hold, HoldState::Charged { .. })) = state {
+                charged_holds.insert(hold);
+            }
+            states.push(state);
+        }
+
+        let mut is_changed = false;
+        let mut has_ended_unpaid = false;
+        for ((lost, slot), state) in step.iter().zip(rows).zip(states) {
+            let Some(row) = slot else { continue };
+            match (lost.kind, state) {
+                (ApprovalKind::Release, Some((_, HoldState::Ended | HoldState::Charged { .. }))) => *slot = None,
                 // The sale stands. If the hold was charged since, the payee has repeated that sale already.
-                (ApprovalKind::Pay, Some(HoldState::Ended)) => row.approval.details.from_hold = None,
+                (ApprovalKind::Pay, Some((hold, HoldState::Ended))) if !charged_holds.contains(&hold) => {
+                    row.approval.details.from_hold = None;
+                    has_ended_unpaid = true;
+                }
+                _ if has_ended_unpaid && is_rest(lost, step) => *slot = None,
+                // The payers may have other balances now.
+                _ if step.len() == 1 && !lost.details.ends_hold() => {
+                    row.divided_among = self.payers_of(lost);
+                    is_changed |= row.divided_among.is_some();
+                    continue;
+                }
                 _ => continue,
             }
             is_changed = true;
         }
         is_changed
+    }
+
+    /// Returns true if a row of a step ends one of the blocked holds.
+    fn is_blocked(&self, step: &[LostApproval]) -> bool {
+        step.iter().filter_map(|row| row.details.from_hold).any(|hold| self.blocked_holds.contains(&hold))
     }
 
     /// Returns the payers of a payment, or of the payment that a row refunds, if there are several.

@@ -7,10 +7,13 @@ use super::RunFile;
 use super::book::CallTimes;
 use super::end::End;
 use super::lines::TransferLine;
+use super::replay::repeat_approvals;
 use super::sender::{ResultSink, Sender};
 use super::together;
 use crate::cli::CommandFailure;
-use crate::client::{Client, ClientOptions, Transfer};
+use crate::client::{Client, ClientOptions, DEFAULT_DEADLINE, Transfer};
+use crate::input::approvals;
+use crate::input::table::TableOptions;
 
 #[derive(Parser)]
 struct SimulatedArguments {
@@ -61,4 +64,13 @@ pub async fn run_file(
         sent.map_err(|error| CommandFailure::usage(format!("the lines cannot be read back: {error}")))?;
     }
     Ok(output)
+}
+
+/// Replays the text of a table of lost approvals. Returns a line for each row that the bank still lacks.
+///
+/// # Errors
+/// Those of the command.
+pub async fn replay_table(text: &str, client: &Client) -> Result<Vec<String>, CommandFailure> {
+    let lost = approvals::read(text.as_bytes(), &TableOptions::default()).map_err(CommandFailure::usage)?;
+    repeat_approvals(client, &lost.approvals, DEFAULT_DEADLINE).await
 }

@@ -277,11 +277,30 @@ impl Judge<'_> {
         }
 
         let plan = Plan { advances, legs };
-        if !self.limited.plan_fits_daily_limits(self.local, &plan) {
+        if !self.limited.plan_fits_daily_limits(self.local, &plan) || self.is_step_on_limited_loan(&plan) {
             let grounds = self.local.grounds(divided.bills[0].leg.payment.request.from, Refusal::SiteLimit);
             return Objection::Refused(grounds).against(0);
         }
         Attempt::Approved(plan)
+    }
+
+    /// Returns true if this is a limited site, and a plan holds the rest of a charge while one of its payers owes money.
+    /// Voters count each such rest in full, so a long job would use up the site's daily limit (L21).
+    fn is_step_on_limited_loan(&self, plan: &Plan) -> bool {
+        let [charge, rest] = &plan.legs[..] else { return false };
+        let (charged, held) = (&charge.entries[0], &rest.entries[0]);
+        let is_step = charged.details.ends_hold()
+            && charged.request.amount > Amount::ZERO
+            && held.details.begins_hold()
+            && held.request.to == charged.request.to;
+
+        let mut entries = charge.entries.iter().chain(&rest.entries);
+        let owes = |Request { from, id, amount, .. }: Request| {
+            amount > Amount::ZERO
+                && self.local.owed_by(from) > Amount::ZERO
+                && self.ids.repetitions.repeated_ms(from, id).is_none()
+        };
+        is_step && self.limited.is_limited() && entries.any(|entry| owes(entry.request))
     }
 
     /// Returns what a payer can spend here, if the other sites that were heard send their money, and forward that of

@@ -264,15 +264,21 @@ impl Judge<'_> {
 
         let mut shares = Vec::new();
         let mut passed_over = None;
+        let mut capped_by = None;
+        let mut uncharged = leg.payment.request.amount;
         for described in requests {
             let mut share = self.bill_share(leg, described);
-            if let Some((_, released)) = trial.renewed_hold(self.local, &share.request, &share.details) {
-                share.request.amount = share.request.amount.min(released);
-            }
+            capped_by = capped_by.or(self.cap_renewed_hold(trial, &mut share));
             let accounts = self.local.find_accounts(share.request.from, share.request.to);
             match self.check_rules(trial, &share.request, Some(&share.details), accounts) {
                 Ok(()) => {
-                    trial.add(&share.request, &share.details);
+                    // The payers of a charge pay in their order, so a later one may pay less than it could.
+                    let mut amount = share.request.amount;
+                    if share.details.ends_hold() {
+                        amount = amount.min(uncharged);
+                        uncharged = uncharged.saturating_sub(amount);
+                    }
+                    trial.add(&Request { amount, ..share.request }, &share.details);
                     shares.push(share);
                 }
                 Err(Objection::Refused(grounds)) if leg.is_split_refund() => {
@@ -298,9 +304,10 @@ impl Judge<'_> {
             return Err(Objection::Refused(self.local.grounds(request.from, Refusal::MoreThanHeld)));
         }
 
-        // A replaced card cannot raise its hold.
+        // All payers of this hold are capped at what they have freed. Without other grounds, they are replaced cards.
         if details.begins_hold() && most < request.amount && !leg.may_pay_less() {
-            return Err(Objection::Refused(self.local.grounds(request.from, Refusal::Frozen)));
+            let grounds = capped_by.unwrap_or_else(|| self.local.grounds(request.from, Refusal::Frozen));
+            return Err(Objection::Refused(grounds));
         }
 
         // A refund is smaller if it has passed over a closed account.
@@ -312,6 +319,30 @@ impl Judge<'_> {
         let named_by_hold = self.named_by_hold(leg, &shares);
         self.add_releases(trial, leg, &mut shares)?;
         Ok(Bill { leg, shares, price, named_by_hold })
+    }
+
+    /// Caps a payer's share of a hold at what its group has freed, if the payer may reserve no other money. Returns the
+    /// grounds against a larger share, if an account is frozen or has expired.
+    fn cap_renewed_hold(&self, trial: &GroupTrial, share: &mut BillShare) -> Option<Grounds> {
+        let BillShare { request, details, .. } = share;
+        let renewed = self.renewed_hold(trial, request, details)?;
+
+        // A larger hold needs the successor as a payer, because a thief may have made the first one (C13).
+        if successors::receiver_for(self.local, request.from).is_some() {
+            request.amount = request.amount.min(renewed.freed);
+        }
+
+        let accounts = self.local.find_accounts(request.from, request.to);
+        let Err(Objection::Refused(grounds)) = self.check_rules(trial, request, Some(details), accounts) else {
+            return None;
+        };
+        let is_restricted = matches!(grounds.refusal(), Refusal::Frozen | Refusal::AccountExpired { .. });
+        if !is_restricted || renewed.continued == Amount::ZERO {
+            return None;
+        }
+
+        request.amount = renewed.continued;
+        Some(grounds)
     }
 
     /// Adds a release for each payer that a leg leaves out of its hold, and that still has money in it (Q9).

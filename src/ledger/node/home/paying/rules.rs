@@ -25,7 +25,7 @@ pub(in crate::ledger::node::home) struct GroupTrial {
 }
 
 impl GroupTrial {
-    /// Adds the effects of a request that has passed.
+    /// Adds the effects of a request that has passed. A charge must have the amount that its payer really pays.
     pub(in crate::ledger::node::home) fn add(&mut self, request: &Request, details: &Details) {
         self.ended_holds.extend(details.from_hold.map(|id| (request.from, id)));
         self.new_holds += usize::from(details.begins_hold());
@@ -34,26 +34,16 @@ impl GroupTrial {
             *spent = sum([*spent, request.amount]);
         }
     }
+}
 
-    /// If a request extends or lowers a hold of a replaced card, returns the successor, and the most that the card may
-    /// hold again. A larger hold needs the successor as a payer, because a thief may have made the first one (C13).
-    pub(super) fn renewed_hold(
-        &self,
-        local: &LocalBank,
-        request: &Request,
-        details: &Details,
-    ) -> Option<(AccountId, Amount)> {
-        if !details.begins_hold() || self.ended_holds.is_empty() {
-            return None;
-        }
-        let successor = successors::receiver_for(local, request.from)?;
-
-        let ended = self.ended_holds.iter().filter(|(from, _)| *from == request.from);
-        let ended = ended.filter_map(|id| local.open_hold(*id)).filter(|held| held.to == request.to);
-        let spent = self.spent.get(&request.from).copied().unwrap_or_default();
-        let released = sum(ended.map(|held| held.amount)).saturating_sub(spent);
-        (released > Amount::ZERO).then_some((successor, released))
-    }
+/// The money that a new hold can take from the holds of the same payer and payee that its group has ended.
+#[derive(Clone, Copy)]
+pub(super) struct RenewedHold {
+    /// The amount that the group has freed. It is above 0.
+    pub(super) freed: Amount,
+    /// The portion of `freed` that was reserved at least until the new hold ends. Up to this amount, the hold is a
+    /// *continuation*, which promises nothing new (L20).
+    pub(super) continued: Amount,
 }
 
 /// A reason against a request that more money would not remove.
@@ -196,12 +186,16 @@ impl Judge<'_> {
             return refused(Refusal::SiteLimit);
         }
 
-        let successors = self.with_successors(trial, request, details, accounts);
+        let renewed = details.and_then(|details| self.renewed_hold(trial, request, details));
+        let is_continuation = renewed.is_some_and(|renewed| request.amount <= renewed.continued);
+        let successors = self.with_successors(request, details, accounts, renewed.is_some());
         let (judged, judged_accounts) =
             successors.as_ref().map_or((request, accounts), |(one, accounts)| (one, *accounts));
 
         // A refund out of a replaced card gets a refusal that names the successor, instead of a plain "frozen" (C5).
-        if let Some(refusal) = holds::restriction(self.local, self.clock, judged, details, judged_accounts) {
+        if let Some(refusal) =
+            holds::restriction(self.local, self.clock, judged, details, judged_accounts, is_continuation)
+        {
             let is_frozen_refund = refusal == Refusal::Frozen && details.is_some_and(Details::is_refund);
             if is_frozen_refund && let Some(grounds) = successors::grounds_against_refund_from(self.local, request.from)
             {
@@ -212,7 +206,9 @@ impl Judge<'_> {
 
         // An approval of a lost store is judged by its first time (R19).
         let time_ms = || self.ids.repetitions.repeated_ms(request.from, request.id).unwrap_or(self.local.wall_ms);
-        if let Some(grounds) = schedules::grounds_if_expired(self.local, time_ms, judged, details, judged_accounts) {
+        if !is_continuation
+            && let Some(grounds) = schedules::grounds_if_expired(self.local, time_ms, judged, details, judged_accounts)
+        {
             return Err(Objection::Refused(grounds));
         }
 
@@ -244,15 +240,34 @@ impl Judge<'_> {
         self.local.has_room().ok_or(Objection::NotNow(Answer::Busy))
     }
 
+    /// Returns the money that the earlier requests of a group have freed for a hold, if there is any.
+    #[inline]
+    pub(super) fn renewed_hold(&self, trial: &GroupTrial, request: &Request, details: &Details) -> Option<RenewedHold> {
+        let until_ms = details.until_ms?;
+        let ended = trial.ended_holds.iter().filter(|(from, _)| *from == request.from);
+        let ended = ended.filter_map(|id| self.local.open_hold(*id)).filter(|held| held.to == request.to);
+        let spent = trial.spent.get(&request.from).copied().unwrap_or_default();
+
+        let freed = sum(ended.clone().map(|held| held.amount)).saturating_sub(spent);
+        if freed == Amount::ZERO {
+            return None;
+        }
+
+        // A replay postpones the end of a hold that one of its later rows needs (R19).
+        let is_repeated = self.ids.repetitions.repeated_ms(request.from, request.id).is_some();
+        let lasting = ended.filter(|held| is_repeated || until_ms <= held.until_ms);
+        Some(RenewedHold { freed, continued: sum(lasting.map(|held| held.amount)).saturating_sub(spent) })
+    }
+
     /// Returns the request with the successors whose states and dates count in place of its replaced accounts, or `None`
     /// if it cannot have any.
     #[inline]
     fn with_successors(
         &self,
-        trial: &GroupTrial,
         request: &Request,
         details: Option<&Details>,
         accounts: TransferAccounts,
+        renews_hold: bool,
     ) -> Option<(Request, TransferAccounts)> {
         let local = self.local;
         if !local.encumbrances.has_successors() || local.are_plain(accounts) || details.is_some_and(Details::ends_hold)
@@ -260,8 +275,8 @@ impl Judge<'_> {
             return None;
         }
 
-        let renewed = details.and_then(|details| trial.renewed_hold(local, request, details));
-        let from = renewed.map_or(request.from, |(successor, _)| successor);
+        let successor = if renews_hold { successors::receiver_for(local, request.from) } else { None };
+        let from = successor.unwrap_or(request.from);
         let to = successors::judged_payee(local, request.to, details.is_some_and(Details::is_refund));
         Some((Request { from, to, ..*request }, local.find_accounts(from, to)))
     }
