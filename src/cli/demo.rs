@@ -1,6 +1,7 @@
 //! `paxbank demo`: a bank of three nodes in this process, with real sockets and a prompt.
 
 mod advance;
+mod lending;
 mod retail;
 
 use std::cell::Cell;
@@ -15,21 +16,21 @@ use tempfile::TempDir;
 use tracing::Level;
 
 pub(super) use self::advance::Advance;
+use self::lending::{LendingArgs, own_floats};
 use super::commands::converse;
 use super::node::cannot_start;
 use super::node::http::serve_demo;
 use super::session::{ClientCommands, SessionArgs};
 use super::signals::Signals;
 use super::{CommandFailure, Finished, Output, Report, conclude, log};
-use crate::cli::node::flags::{advance_also, union_of};
 use crate::cli::shell::Command;
 use crate::client::{Client, ClientOptions};
-use crate::ledger::{AdvanceAlso, Float, Genesis};
+use crate::ledger::Genesis;
 use crate::node::abort_on_panic;
 use crate::node::demo::{Demo, DemoError, DemoOrder, Orders, cut_into, kept_offset_ms};
 use crate::platform::process::{export_command, raise_files_limit};
 use crate::store::StoreError;
-use crate::types::{AccountId, Amount, NodeId, nodes_text};
+use crate::types::{Amount, NodeId, nodes_text};
 use crate::wire::clock::set_test_clock_offset;
 
 const EXAMPLES: &str = "Examples:
@@ -48,7 +49,7 @@ Each site has a float of 100, such as float@C, from which it advances up to 20 t
 unreachable. To try that with card:ann@A, which has 50, type partition C. Then run, here or in another terminal:
   paxbank transfer card:ann@A C 5 --at C --alone
   paxbank debts float@C
-After heal, C collects the 5 automatically.
+After heal, C collects the 5 automatically. With --advance or --overdraft, each float starts with 1,000,000,000.
 
 With --retail, the bank counts euros. Each site has the accounts cash and sales, and ten of the gift cards card-1001@A
 to card-1030@C. A new demo also gets two weeks of sample sales and refunds, and has no card:ann@A.
@@ -70,9 +71,8 @@ pub(super) struct RunDemo {
     /// Keep the stores in this directory, and continue with stores that are there [default: a temporary one].
     #[arg(long, value_name = "DIR")]
     keep: Option<PathBuf>,
-    /// Let the floats also lend to holds, to pack accounts, or to both, as with paxbank node.
-    #[arg(long, value_name = "holds,packs", value_delimiter = ',', value_parser = advance_also)]
-    advance_also: Vec<AdvanceAlso>,
+    #[command(flatten)]
+    lending: LendingArgs,
     #[command(flatten)]
     session: SessionArgs,
     /// True if the demo was started for its page, which needs no input.
@@ -107,7 +107,7 @@ pub fn show_page(opening: Amount, session: SessionArgs, output: Output) -> Resul
     if cfg!(not(feature = "http")) {
         return Err(CommandFailure::usage("--page needs a build with HTTP support. Add --features http to cargo run."));
     }
-    RunDemo { opening, retail: false, keep: None, advance_also: Vec::new(), session, is_for_page: true }
+    RunDemo { opening, retail: false, keep: None, lending: LendingArgs::default(), session, is_for_page: true }
         .run(output)
         .map(|finished| finished.status)
 }
@@ -164,17 +164,16 @@ impl RunDemo {
     async fn start(&mut self, directory: &Path) -> Result<Demo, CommandFailure> {
         let nodes: Vec<NodeId> = NODES.iter().filter_map(|name| name.parse().ok()).collect();
         set_test_clock_offset(kept_offset_ms(directory).map_err(|error| failure(&error))?);
-        let also = union_of(&self.advance_also);
         if self.retail {
-            return start_retail(&nodes, also, directory).await;
+            return start_retail(&nodes, &self.lending, directory).await;
         }
 
         let genesis = Genesis::with_equal_openings(nodes.iter().copied(), self.opening);
         let genesis = genesis.map_err(|error| CommandFailure::usage(error.to_string()))?;
-        match start_with_floats(genesis, also, directory).await {
+        match start_with_floats(genesis, &self.lending, directory).await {
             Err(error @ DemoError::Store(StoreError::OtherBank { .. })) => {
                 self.retail = true;
-                start_retail(&nodes, also, directory).await.map_err(|_| failure(&error))
+                start_retail(&nodes, &self.lending, directory).await.map_err(|_| failure(&error))
             }
             started => started.map_err(|error| failure(&error)),
         }
@@ -242,34 +241,44 @@ fn addresses_of(demo: &Demo) -> Vec<String> {
 }
 
 /// Starts the retail chain, and adds the samples if it is new.
-async fn start_retail(sites: &[NodeId], also: AdvanceAlso, directory: &Path) -> Result<Demo, CommandFailure> {
-    let (genesis, floats) = retail::bank(sites).expect("its names and amounts are valid");
+async fn start_retail(sites: &[NodeId], lending: &LendingArgs, directory: &Path) -> Result<Demo, CommandFailure> {
     let is_new = !sites.iter().any(|site| directory.join(format!("{site}.redb")).exists());
-    if !is_new {
-        return Demo::start(genesis, floats, also, directory).await.map_err(|error| failure(&error));
+    if is_new {
+        set_test_clock_offset(retail::FIRST_OFFSET_MS);
     }
 
-    set_test_clock_offset(retail::FIRST_OFFSET_MS);
-    let demo = Demo::start(genesis, floats, also, directory).await.map_err(|error| failure(&error))?;
-    retail::add_samples(&Client::new(addresses_of(&demo), ClientOptions::default())?, sites).await?;
+    let start = async |float_opening| {
+        let genesis = retail::genesis(sites, float_opening).expect("its names and amounts are valid");
+        Demo::start(genesis, lending.settings(Some(retail::FLOAT_LIMIT)), directory).await
+    };
+    let [wanted, kept] = lending.float_openings(retail::FLOAT_OPENING);
+    let demo = match start(wanted).await {
+        Err(DemoError::Store(StoreError::OtherBank { .. })) => start(kept).await,
+        started => started,
+    };
+    let demo = demo.map_err(|error| failure(&error))?;
+
+    if is_new {
+        retail::add_samples(&Client::new(addresses_of(&demo), ClientOptions::default())?, sites).await?;
+    }
     Ok(demo)
 }
 
 /// Starts the bank of `plain` with a float at each site, and a card. Kept stores of a demo without these continue as they
 /// are.
-async fn start_with_floats(plain: Genesis, also: AdvanceAlso, directory: &Path) -> Result<Demo, DemoError> {
-    let floats: Vec<_> = plain.nodes().iter().filter_map(|node| AccountId::new("float", *node).ok()).collect();
-    let mut opening = plain.opening().clone();
-    opening.extend(floats.iter().map(|float| (*float, FLOAT_OPENING)));
-    opening.extend(CARD.parse().map(|card| (card, CARD_OPENING)));
-    if let Ok(genesis) = Genesis::new(plain.nodes().iter().copied(), opening) {
-        let floats = floats.into_iter().map(|float| Float::new(float, FLOAT_LIMIT)).collect();
-        match Demo::start(genesis, floats, also, directory).await {
+async fn start_with_floats(plain: Genesis, lending: &LendingArgs, directory: &Path) -> Result<Demo, DemoError> {
+    for float_opening in lending.float_openings(FLOAT_OPENING) {
+        let mut opening = plain.opening().clone();
+        opening.extend(own_floats().map(|float| (float, float_opening)));
+        opening.extend(CARD.parse().map(|card| (card, CARD_OPENING)));
+        let Ok(genesis) = Genesis::new(plain.nodes().iter().copied(), opening) else { continue };
+
+        match Demo::start(genesis, lending.settings(Some(FLOAT_LIMIT)), directory).await {
             Err(DemoError::Store(StoreError::OtherBank { .. })) => {}
             started => return started,
         }
     }
-    Demo::start(plain, Vec::new(), also, directory).await
+    Demo::start(plain, lending.settings(None), directory).await
 }
 
 /// Runs the commands that only a demo has: kill, revive, partition and heal.

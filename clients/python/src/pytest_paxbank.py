@@ -13,9 +13,12 @@ if TYPE_CHECKING:
 
 
 @pytest.fixture
-def paxbank_demo() -> Iterator["Demo"]:
-    """A new ledger with the sites A, B and C, which is deleted after the test."""
+def paxbank_demo(request: pytest.FixtureRequest) -> Iterator["Demo"]:
+    """A new ledger with the sites A, B and C, which is deleted after the test.
+
+    To pass options to `Demo`, parametrize the fixture with a dict and `indirect=True`.
+    """
     from paxbank.testing import Demo
 
-    with Demo() as demo:
+    with Demo(**getattr(request, "param", {})) as demo:
         yield demo

@@ -16,6 +16,12 @@ const BINARY_PACKAGE = `paxbank-${process.platform}-${process.arch}`;
 export interface DemoOptions {
     /** The opening balance of the accounts A, B and C. The default is 100. */
     opening?: number | bigint | undefined;
+    /** Each site's floats and their limits, such as `['float=2000']`. */
+    advance?: string | string[] | undefined;
+    /** Lets the floats also lend to `holds`, to `packs`, or to both. */
+    advance_also?: string | string[] | undefined;
+    /** The accounts that may pay more than they have, and their limits, such as `['card-*@A=10']`. */
+    overdraft?: string | string[] | undefined;
 }
 
 /** The result of `Demo.advance`. */
@@ -53,9 +59,13 @@ export class Demo {
     ) {}
 
     /** Starts a new ledger on free ports. */
-    static async start({ opening = 100 }: DemoOptions = {}): Promise<Demo> {
+    static async start({ opening = 100, advance = [], advance_also = [], overdraft = [] }: DemoOptions = {}): Promise<Demo> {
         const binary = findBinary();
         const flags = ['--output', 'json', '--keep-going', '--opening', `${opening}`];
+        for (const [flag, values] of Object.entries({ advance, 'advance-also': advance_also, overdraft })) {
+            flags.push(...[values].flat().map((value) => `--${flag}=${value}`));
+        }
+
         const child = spawn(binary, ['demo', ...flags], { stdio: ['pipe', 'pipe', 'inherit'] });
         const exited = new Promise((resolve) => child.once('exit', resolve));
         await once(child, 'spawn').catch((cause: unknown) => {

@@ -13,7 +13,7 @@ use futures_util::future::try_join_all;
 use self::history::{Customer, Purchase};
 use crate::cli::CommandFailure;
 use crate::client::{Client, ManyLegs, Order};
-use crate::ledger::{Float, Genesis};
+use crate::ledger::Genesis;
 use crate::types::{AccountId, Amount, NodeId};
 use crate::wire::clock::{set_test_clock_offset, system_clock_ms, test_clock_offset_ms};
 
@@ -24,13 +24,16 @@ const HOUR_MS: i64 = 60 * MINUTE_MS;
 pub(super) const FIRST_OFFSET_MS: i64 = -14 * 24 * HOUR_MS;
 
 /// The opening balances of each site's own accounts, in cents.
-const SITE_ACCOUNTS: [(&str, u64); 3] = [("cash", 1_000_000), ("sales", 0), ("float", 10_000)];
+const SITE_ACCOUNTS: [(&str, u64); 2] = [("cash", 1_000_000), ("sales", 0)];
+
+/// The usual opening balance of each site's float.
+pub(super) const FLOAT_OPENING: Amount = Amount::new(10_000);
 
 /// The opening balance of the accounts A, B and C, which the examples in the help use.
 const NODE_OPENING: Amount = Amount::new(10_000);
 
 /// The most that a customer may owe one float.
-const FLOAT_LIMIT: Amount = Amount::new(2_000);
+pub(super) const FLOAT_LIMIT: Amount = Amount::new(2_000);
 
 const FIRST_CARD: usize = 1_001;
 const CARDS_PER_SITE: usize = 10;
@@ -54,11 +57,11 @@ const MOMENTS_IN_ORDER: usize = 20;
 /// Time limit for each batch of samples.
 const ORDER_WITHIN: Duration = Duration::from_secs(30);
 
-/// Returns the genesis and the floats of the chain.
-pub(super) fn bank(sites: &[NodeId]) -> Option<(Genesis, Vec<Float>)> {
+/// Returns the genesis of the chain.
+pub(super) fn genesis(sites: &[NodeId], float_opening: Amount) -> Option<Genesis> {
     let shops = Shop::all(sites)?;
 
-    let mut opening = BTreeMap::new();
+    let mut opening: BTreeMap<_, _> = super::lending::own_floats().map(|float| (float, float_opening)).collect();
     for Shop { site, regulars, unused, visitor, .. } in &shops {
         for (name, cents) in SITE_ACCOUNTS {
             opening.insert(AccountId::new(name, *site).ok()?, Amount::new(cents));
@@ -68,9 +71,7 @@ pub(super) fn bank(sites: &[NodeId]) -> Option<(Genesis, Vec<Float>)> {
         opening.extend([(*unused, Amount::new(CARD_LOAD)), (*visitor, Amount::new(VISITOR_LOAD))]);
     }
 
-    let genesis = Genesis::new(sites.iter().copied(), opening).ok()?.in_unit("EUR:2".parse().ok()?);
-    let floats = sites.iter().filter_map(|site| AccountId::new("float", *site).ok());
-    Some((genesis, floats.map(|float| Float::new(float, FLOAT_LIMIT)).collect()))
+    Some(Genesis::new(sites.iter().copied(), opening).ok()?.in_unit("EUR:2".parse().ok()?))
 }
 
 /// Makes the sample sales and refunds, and leaves the clock at the present.

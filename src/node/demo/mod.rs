@@ -28,7 +28,7 @@ use tracing::error;
 pub(crate) use self::clock::{Advanced, Jump, kept_offset_ms};
 use self::stable::is_stable;
 pub(crate) use self::wire::TcpProxy;
-use crate::ledger::{AdvanceAlso, Float, Genesis};
+use crate::ledger::{AdvanceAlso, Float, Genesis, Overdraft};
 use crate::node::NodeConfig;
 use crate::node::cluster::Apart;
 use crate::node::monitor::Monitor;
@@ -183,11 +183,19 @@ pub(crate) struct Backend {
     pub(crate) monitored: Monitored,
 }
 
+/// The settings by which the nodes lend.
+#[derive(Clone)]
+pub(crate) struct Lending {
+    /// The floats of all sites.
+    pub(crate) floats: Vec<Float>,
+    pub(crate) also: AdvanceAlso,
+    pub(crate) overdrafts: Vec<Overdraft>,
+}
+
 /// The nodes and the links between them.
 pub(crate) struct Demo {
     genesis: Genesis,
-    floats: Vec<Float>,
-    advance_also: AdvanceAlso,
+    lending: Lending,
     store: StoreAddress,
     directory: PathBuf,
     ports: BTreeMap<NodeId, NodePorts>,
@@ -205,12 +213,7 @@ pub(crate) struct Demo {
 impl Demo {
     /// Starts the nodes with their stores in a directory. Waits until each of them serves clients and is connected to
     /// the others.
-    pub(crate) async fn start(
-        genesis: Genesis,
-        floats: Vec<Float>,
-        advance_also: AdvanceAlso,
-        directory: &Path,
-    ) -> Result<Self, DemoError> {
+    pub(crate) async fn start(genesis: Genesis, lending: Lending, directory: &Path) -> Result<Self, DemoError> {
         let store = StoreAddress::Redb(directory.to_owned());
         // Check all stores first, so that the stores of another bank stay unchanged.
         for node in genesis.nodes() {
@@ -237,8 +240,7 @@ impl Demo {
         let (order_sender, order_receiver) = mpsc::channel(ORDERS_MAX);
         let mut demo = Self {
             genesis,
-            floats,
-            advance_also,
+            lending,
             store,
             directory: directory.to_owned(),
             ports,
@@ -382,8 +384,9 @@ impl Demo {
         let store = self.store.open_patiently(node, &Disk::new(), STORE_WAIT).await?;
         let config = ServerConfig {
             peers: wires.map(|((_, to), wire)| (*to, wire.address().to_string())).collect(),
-            floats: self.floats.iter().filter(|float| float.account().home() == node).cloned().collect(),
-            advance_also: self.advance_also,
+            floats: self.lending.floats.iter().filter(|float| float.account().home() == node).cloned().collect(),
+            advance_also: self.lending.also,
+            overdrafts: self.lending.overdrafts.clone(),
             ..ServerConfig::new(NodeConfig::new(node, self.genesis.clone()), store, peer_listener, client_listener)
         };
         let (server, runtime) = Apart::start(Server::start(config, Entropy::from_os())).await?;

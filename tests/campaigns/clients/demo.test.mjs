@@ -20,6 +20,13 @@ test('a revived site has what it received while it was down', async (t) => {
     await assert.rejects(demo.partition('D'), /no node D/);
 });
 
+test('a demo lends by the given settings', async (t) => {
+    const demo = await Demo.start({ advance: ['float=500'], advance_also: 'holds', overdraft: ['card:*@*=100'] });
+    t.after(demo.close);
+
+    assert.equal((await demo.client('A').hold({ payer: 'card:ann@A', payee: 'A', amount: 150, reference: '1' })).status, 'done');
+});
+
 test('a jump of the clock reports what has to wait', async (t) => {
     const demo = await Demo.start();
     t.after(demo.close);

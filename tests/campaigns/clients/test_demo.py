@@ -41,6 +41,11 @@ def test_a_revived_site_has_what_it_received_while_it_was_down(tmp_path: Path) -
     assert not list(tmp_path.glob("paxbank-demo-*"))
 
 
+def test_a_demo_lends_by_the_given_settings() -> None:
+    with Demo(advance=["float=500"], advance_also="holds", overdraft=["card:*@*=100"]) as demo:
+        assert isinstance(demo.client("A").hold("card:ann@A", "A", 150, reference="1"), Done)
+
+
 def test_a_jump_of_the_clock_reports_what_has_to_wait() -> None:
     with Demo() as demo:
         bank = demo.client("A")

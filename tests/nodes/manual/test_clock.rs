@@ -159,3 +159,27 @@ async fn the_route_only_moves_forward_and_responses_report_the_offset() {
     assert!(headers.contains(&format!("paxbank-clock-offset: {}\r", advanced["offset_ms"])), "{headers}");
     assert!(headers.lines().any(|line| line.starts_with("date:") && line.contains(year)), "{headers}");
 }
+
+#[tokio::test]
+async fn a_demo_grants_overdrafts_and_lends_in_any_unit() {
+    let flags = ["--overdraft", "card:*@*=300", "--advance", "float=500", "--advance", "pts-float=40"];
+    let points = "unit PTS:0 --for pts-* --yes; open pts-float@C; open pts-bob@A; open pts-shop@C; \
+                  supply 1000 --at pts-float@C; transfer pts-float@C pts-bob@A 100 --wait settled; settle";
+    let script = format!(
+        "{points}; transfer card:ann@A A 350 --till A; partition C; transfer pts-bob@A pts-shop@C 40 --till C; \
+         heal; debts float@A"
+    );
+    let results = results_with(&flags, &script).await;
+
+    let debts = results.last().unwrap();
+    assert_eq!([&debts["owed"], &debts["limit"]], [300, 500], "{debts}");
+}
+
+#[tokio::test]
+async fn a_kept_demo_continues_with_other_limits() {
+    let directory = tempfile::tempdir().unwrap();
+    let keep = ["--keep", directory.path().to_str().unwrap()];
+    results_with(&[&keep[..], &["--overdraft", "card:*@*=10"]].concat(), "A B 5 settled").await;
+
+    assert_eq!(results_with(&keep, "balance B").await[0]["total"], 105);
+}

@@ -6,6 +6,7 @@ import json
 import os
 import shutil
 import subprocess
+from collections.abc import Sequence
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from pathlib import Path
@@ -38,6 +39,9 @@ class Advanced:
 class Demo:
     """Runs `paxbank demo` with the sites A, B and C, whose accounts each start with `opening`.
 
+    `advance`, `advance_also` and `overdraft` have the values of the demo's flags, such as `["float=2000"]`,
+    `["holds", "packs"]` and `["card-*@*=10"]`.
+
     Each method returns when it has taken effect, and raises `RuntimeError` if the demo rejects it.
     """
 
@@ -46,8 +50,17 @@ class Demo:
     nodes: str
     """The value of `PAXBANK_NODES` for the command line."""
 
-    def __init__(self, *, opening: int = 100) -> None:
+    def __init__(
+        self,
+        *,
+        opening: int = 100,
+        advance: str | Sequence[str] = (),
+        advance_also: str | Sequence[str] = (),
+        overdraft: str | Sequence[str] = (),
+    ) -> None:
         command = [_find_binary(), "demo", "--output", "json", "--keep-going", "--opening", str(opening)]
+        for flag, values in ("--advance", advance), ("--advance-also", advance_also), ("--overdraft", overdraft):
+            command += [f"{flag}={value}" for value in ([values] if isinstance(values, str) else values)]
 
         with contextlib.ExitStack() as cleanup:
             process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, encoding="utf-8")
