@@ -1,4 +1,5 @@
-//! Finds the settings of an expiry rule that a change would reset only because it omits them.
+//! Finds the settings of an expiry rule that a change would reset only because it omits them, and the changes that
+//! would give packs wrong dates.
 
 use std::time::Duration;
 
@@ -67,6 +68,31 @@ impl Client {
         let is_reset = |setting: &RuleSetting| !is_given(*setting) && setting.differs(old, new);
         let settings: Vec<_> = RuleSetting::ALL.into_iter().filter(is_reset).collect();
         Ok((!settings.is_empty()).then_some(RuleResets { old, settings }))
+    }
+
+    /// Returns the danger and the advice in whole sentences, if a new rule shortens the term of pack accounts (P10).
+    ///
+    /// # Errors
+    /// As [`Client::rule_resets`].
+    pub(crate) async fn shortened_term(
+        &self,
+        stored: &[ExpiryRule],
+        new: &ExpiryRule,
+        within: Duration,
+    ) -> Result<Option<String>, ClientError> {
+        let Some(old) = new.shortened_packs(stored, &self.known_units(), self.now_ms()) else { return Ok(None) };
+        if old.prefix != new.prefix && !self.has_pack_account(&new.prefix, within).await? {
+            return Ok(None);
+        }
+
+        Ok(old.after.zip(new.after).map(|(from, to)| {
+            format!(
+                "This shortens the term of the packs in {}* from {from} to {to}. In an account that has older packs, new \
+                 credits can then last as long as those. For a promotion, set a rule for a second prefix instead, and let \
+                 its accounts pay first.",
+                new.prefix
+            )
+        }))
     }
 
     /// Returns true if the first accounts with this prefix include one with packs, as far as this client may list them.

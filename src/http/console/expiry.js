@@ -80,8 +80,11 @@ function daysOf(term) {
  */
 export function shortenings(old, rule) {
     const before = old.after ? `after ${old.after}` : 'never';
+    const isShorter = daysOf(rule.after) < daysOf(old.after);
     return [
-        daysOf(rule.after) < daysOf(old.after) && `New ${rule.packs ? 'packs' : 'cards'} will expire after ${rule.after} instead of ${before}.`,
+        isShorter && `New ${rule.packs ? 'packs' : 'cards'} will expire after ${rule.after} instead of ${before}.`,
+        isShorter && old.packs && 'In an account that has older packs, new credits can last as long as those. '
+            + 'For a promotion, set a rule for a second prefix instead.',
         old.packs && !rule.after && 'New loads will never expire, and new accounts will get no packs. A later rule cannot undo that.',
         old.renew && !rule.renew && 'Top-ups will no longer renew cards.',
         rule.zone !== old.zone && `Days will end in ${rule.zone} instead of ${old.zone}, which may be earlier.`,

@@ -286,7 +286,7 @@ async function saveRule(accounts, changed, site, task) {
     }
     const risks = old === NEW_RULE ? [] : shortenings(old, rule);
     if (risks.length) await task.confirm(risks.join(' '), 'Change the rule');
-    await ask('/v1/expiry', rule);
+    await ask('/v1/expiry', old.packs ? { ...rule, shorten: true } : rule);
     return rule;
 }
 

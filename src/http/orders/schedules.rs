@@ -58,6 +58,9 @@ pub(in crate::http) struct NewRule {
     #[serde(default, deserialize_with = "given")]
     #[schema(value_type = Option<bool>)]
     packs: Setting<bool>,
+    /// Confirms a shorter `after` for pack accounts, whose new credits can then last as long as their older packs.
+    #[serde(default)]
+    shorten: bool,
 }
 
 /// A field whose absence differs from `null`, which asks for the default.
@@ -153,7 +156,8 @@ pub(in crate::http) async fn get_rules(
 /// Sets the rule by which some accounts expire. It replaces an earlier one with the same `accounts`.
 ///
 /// A change keeps an omitted `grace_ms`, but needs that field if it adds `packs`. It is rejected if it omits another
-/// setting whose stored value is not the default. To reset a setting, send `null` or `false`.
+/// setting whose stored value is not the default. To reset a setting, send `null` or `false`. A shorter term for packs
+/// needs `shorten`.
 #[utoipa::path(
     tag = "accounts",
     params(TimeoutParams),
@@ -174,6 +178,11 @@ pub(in crate::http) async fn set_rule(
     let stored = client.expiry_rules(within / 2).await.map_err(not_possible)?;
     let rule = complete(rule, &stored, &client.known_units())?;
     new.0.check_resets(&client, &stored, &rule, within / 2).await?;
+    if !new.0.shorten
+        && let Some(cause) = client.shortened_term(&stored, &rule, within / 4).await?
+    {
+        return Err(Problem::usage(format!("{cause} To shorten the term anyway, send \"shorten\": true.")));
+    }
 
     client.set_expiry_rule(rule.clone(), within.saturating_sub(began.elapsed())).await.map_err(not_possible)?;
     Ok(web::Json(RuleList { rules: vec![RuleJson::from(&rule)], incomplete: None }))

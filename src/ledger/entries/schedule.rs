@@ -83,9 +83,22 @@ impl ExpiryRule {
 
     /// Returns the stored rule with packs from which this rule takes some or all accounts, if this rule has no term.
     pub(crate) fn overridden_packs<'a>(&self, stored: &'a [Self], units: &UnitTable) -> Option<&'a Self> {
+        self.overridden(stored, units).filter(|old| old.packs && self.after.is_none())
+    }
+
+    /// Like [`Self::overridden_packs`], if this rule gives a load at `now_ms` an earlier date than the stored one does.
+    pub(crate) fn shortened_packs<'a>(&self, stored: &'a [Self], units: &UnitTable, now_ms: u64) -> Option<&'a Self> {
+        // Both terms count in one zone, because only they are compared.
+        let end_ms = |rule: &Self| self.zone.day_end_after(rule.after?, now_ms);
+        let new_ms = end_ms(self)?;
+        self.overridden(stored, units).filter(|old| old.packs && end_ms(old).is_some_and(|old_ms| new_ms < old_ms))
+    }
+
+    /// Returns the stored rule from which this rule takes some or all accounts.
+    fn overridden<'a>(&self, stored: &'a [Self], units: &UnitTable) -> Option<&'a Self> {
         let covers =
             |old: &&Self| self.prefix.starts_with(&*old.prefix) && units.is_one_unit(old.rest_to, self.rest_to);
-        stored.iter().rfind(covers).filter(|old| old.packs && self.after.is_none())
+        stored.iter().rfind(covers)
     }
 
     /// Returns the rule that covers an account. `rules` are ordered by their beginnings.

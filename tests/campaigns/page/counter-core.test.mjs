@@ -188,5 +188,6 @@ test('a day ends in the zone of its rule, even if the clocks change at midnight'
 test('a rule for packs loses its term only after a question', () => {
     const old = { after: '1 year', packs: true, zone: 'UTC', grace_ms: 0 };
     assert.match(shortenings(old, { ...old, after: null, packs: false }).join(), /New loads will never expire/);
+    assert.match(shortenings(old, { ...old, after: '14 days' }).join(), /second prefix/);
     assert.deepEqual(shortenings(old, { ...old, after: '2 years' }), []);
 });

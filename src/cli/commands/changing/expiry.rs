@@ -35,7 +35,7 @@ When an account has expired, a sweep moves its remaining funds to the account in
 accounts in the unit of that account. If several rules cover an account, the one with the longest prefix applies. A
 new rule with the same --for replaces the old one, but existing accounts keep their expiry dates. A change without
 --grace keeps the grace period, but one that adds --packs must state it. Before it resets any other omitted setting,
-the command asks, and a script needs --yes.
+or shortens the term of packs, the command asks, and a script needs --yes.
 
 With --renew, a site extends a card with each top-up, even while it is offline. The sweep of such a card therefore
 waits until every site has been online since the card expired.
@@ -80,7 +80,8 @@ pub(in crate::cli) struct SetRule {
     /// Correct the sweeps, expiry dates and refills that a wrong clock or a long outage has affected.
     #[arg(long, conflicts_with = "accounts")]
     repair: bool,
-    /// Repair, reset the settings that a changed rule omits, or cover a site's own accounts, without being asked.
+    /// Repair, reset the settings that a changed rule omits, shorten the term of packs, or cover a site's own accounts,
+    /// without being asked.
     #[arg(long, requires = "change")]
     yes: bool,
     #[command(flatten)]
@@ -122,6 +123,11 @@ impl SetRule {
         if let Some(resets) = client.rule_resets(&old_rules, &rule, is_given, left() / 2).await? {
             confirm_resets(&resets, consent)?;
             // The time that a person takes to answer does not count.
+            left = self.deadline.start();
+        }
+
+        if let Some(cause) = client.shortened_term(&old_rules, &rule, left() / 2).await? {
+            consent.confirm(&cause, "Shorten the term anyway?")?;
             left = self.deadline.start();
         }
 

@@ -143,7 +143,7 @@ async fn packs_that_are_imported_on_their_last_day_get_one_more() {
 #[tokio::test]
 async fn p9_a_new_card_keeps_the_last_date_of_a_replaced_or_emptied_card() {
     let mut demo = DatedDemo::start().await;
-    let rule = |term| format!("paxbank expiry --for 'packs-*' --rest-to C --after {term} --packs");
+    let rule = |term| format!("paxbank expiry --for 'packs-*' --rest-to C --after {term} --packs --yes");
     demo.text(&rule("3y")).await;
     demo.prompt("transfer A packs-ann@A 500 --open; transfer A packs-bob@A 40 --open; advance 0s").await;
     let sale = demo.json("transfer packs-ann@A B 100 --at B --wait settled").await;

@@ -172,6 +172,36 @@ async fn a_longer_prefix_without_a_term_stops_only_if_it_has_pack_accounts() {
 
 #[cfg(feature = "http")]
 #[tokio::test]
+async fn p10_a_shorter_term_for_packs_needs_consent() {
+    use crate::http::requests::{Http, bank};
+
+    let bank = bank(1_000, &["A"]).await;
+    let http = Http::of(&bank, "A").await;
+    let rule = |prefix: &str, term: &str| format!("expiry --for {prefix}* --rest-to C --packs --after {term}");
+    run_all(&bank, &[&rule("packs-", "1y"), "open packs-vip-ann@A", &format!("{GIFTS} --after 3y")]).await;
+    let before = rules(&bank).await;
+
+    for prefix in ["packs-", "packs-vip-"] {
+        let stop = ends(&bank, 2, &rule(prefix, "14d")).await.to_string();
+        assert!(stop.contains("second prefix") && stop.contains("--yes"), "{stop}");
+    }
+    let mut request = json!({ "accounts": "packs-*", "rest_to": "C", "after": "11mo", "packs": true });
+    let (status, answer) = http.post("/v1/expiry", &request).await;
+    assert!(status == 400 && answer.to_string().contains("second prefix"), "{status} {answer}");
+    assert_eq!(rules(&bank).await, before);
+
+    // These changes give no credits a wrong date.
+    let gifts = format!("{GIFTS} --after 1y");
+    run_all(&bank, &[&rule("packs-", "12mo"), &rule("packs-", "2y"), &rule("packs-promo-", "14d"), &gifts]).await;
+
+    request["shorten"] = json!(true);
+    assert_eq!(http.post("/v1/expiry", &request).await.0, 200);
+    run_all(&bank, &[&rule("packs-", "14d --yes")]).await;
+    assert_eq!(rules(&bank).await[1]["after"], "14 days");
+}
+
+#[cfg(feature = "http")]
+#[tokio::test]
 async fn a_request_must_repeat_each_stored_setting_or_reset_it_with_null_or_false() {
     use crate::http::requests::{Http, bank};
 
