@@ -33,6 +33,7 @@ BONUS = 100  # An expiry rule removes what is left of the bonus after 30 days.
 LOW_BALANCE = 200  # This must cover the holds of a customer's concurrent calls.
 TOP_UP = 1000
 LONGEST_CALL = timedelta(hours=1)
+STEPS_AHEAD = 3  # A job holds this many steps at a time, because no other call can use the credits that it holds.
 FIRST_OF_A_MONTH = datetime(2000, 1, 1, tzinfo=UTC)
 
 # The ledger's limits.
@@ -136,9 +137,14 @@ class Call:
     model: str
     estimate: int
     started: datetime
+    time_limit: timedelta = LONGEST_CALL
 
     def reference(self, attempt: int = 1) -> str:
         return fit(self.id, "" if attempt == 1 else f"attempt {attempt} of ")
+
+    def tags(self) -> dict[str, str]:
+        """Returns the metadata by which invoices are totalled."""
+        return {"customer": fit(self.customer), "team": fit(self.team), "model": self.model}
 
 
 @dataclass(frozen=True)
@@ -147,6 +153,15 @@ class Reservation:
     limit_hold: str
     credits_hold: str
     attempt: int = 1
+
+
+@dataclass(frozen=True)
+class Job:
+    """A long call that is charged in steps, each of at most the call's estimate. Store it whenever you get a new one."""
+
+    call: Call
+    reservation: Reservation
+    paid_steps: int = 0
 
 
 class Region:
@@ -190,6 +205,34 @@ class Region:
             with self._limit(call) as (limit_hold, _):
                 self._charge_both(replace(reservation, limit_hold=limit_hold), amount)
 
+    def start_job(self, call: Call) -> Job:
+        """Reserves the first steps of a job. Run a step only if this returns."""
+        return Job(call, self._reserve_steps(call, first=1))
+
+    def charge_step(self, job: Job, used: int) -> Job:
+        """Charges the step that has just run, and returns the job with a reservation for the next one.
+
+        If no further steps can be reserved, this step is still charged, and the job ends with `Declined`.
+        """
+        amount = min(used, job.call.estimate)
+        step = job.paid_steps + 1
+        if step % STEPS_AHEAD:
+            rest = self._charge_and_keep(job.reservation, amount, fit(job.call.id, f"step {step} of "))
+            return Job(job.call, rest, step)
+
+        # Make new holds before the old ones end, because raising a hold gets no advance during an outage.
+        try:
+            reservation = self._reserve_steps(job.call, first=step + 1)
+        except Declined:
+            self.charge(job.reservation, amount)
+            raise
+        self.charge(job.reservation, amount)
+        return Job(job.call, reservation, step)
+
+    def end_job(self, job: Job) -> None:
+        """Frees the credits that a job has reserved for further steps."""
+        self.charge(job.reservation, 0)
+
     def credits(self, customer: str) -> int:
         """Returns the customer's credits as far as this region knows them, including those of running calls."""
         return credits_in([self.bank.balance(account) for account in self._accounts_of(customer)])
@@ -200,12 +243,28 @@ class Region:
     def _charge_both(self, reservation: Reservation, amount: int) -> None:
         """Charges the limit and the credits in one atomic group."""
         call = reservation.call
-        metadata = {"customer": fit(call.customer), "team": fit(call.team), "model": call.model}
         charges = [
             prepare.charge_hold(reservation.limit_hold, amount, reference=call.reference()),
-            prepare.charge_hold(reservation.credits_hold, amount, reference=call.reference(), metadata=metadata),
+            prepare.charge_hold(reservation.credits_hold, amount, reference=call.reference(), metadata=call.tags()),
         ]
         all_approved(self.bank.batch(charges, together=True))
+
+    def _reserve_steps(self, call: Call, first: int) -> Reservation:
+        return self.reserve(replace(call, id=f"steps from {first} of {call.id}", estimate=STEPS_AHEAD * call.estimate))
+
+    def _charge_and_keep(self, reservation: Reservation, amount: int, reference: str) -> Reservation:
+        """Charges the credits and then the limit, because a batch cannot keep a hold. Returns the rests of both."""
+        if amount == 0:
+            return reservation
+
+        def rest_of(hold: str, metadata: dict[str, str]) -> str:
+            step = approved(self.bank.charge_hold(hold, amount, keep=True, reference=reference, metadata=metadata))
+            assert step.rest_hold, "the hold covers a further step"
+            return step.rest_hold
+
+        credits_hold = rest_of(reservation.credits_hold, reservation.call.tags())
+        limit_hold = rest_of(reservation.limit_hold, {})
+        return replace(reservation, credits_hold=credits_hold, limit_hold=limit_hold)
 
     @contextmanager
     def _limit(self, call: Call) -> Iterator[tuple[str, int]]:
@@ -229,7 +288,7 @@ class Region:
             raise
 
     def _hold(self, call: Call, payers: Sequence[str], payee: str, reference: str) -> Done:
-        until = call.started + LONGEST_CALL
+        until = call.started + call.time_limit
         return approved(self.bank.hold(payers, payee, call.estimate, reference=reference, until=until))
 
     def _release(self, hold: str, reference: str) -> None:

@@ -136,6 +136,43 @@ def test_a_call_is_charged_although_its_declined_duplicate_releases_the_limit(le
     assert funds(ledger, ann) == [0, 0, 50, 550]
 
 
+def test_a_job_pays_each_step_once_after_a_crash_at_any_point(ledger, service):
+    usage = [30, 0, 50, 41]
+    ann = service.new_customer(plan=10_000)
+    for point in itertools.count():
+        call = service.new_call(ann, 40)
+        stored = []
+
+        def work(bank, call=call, stored=stored):
+            region = service.region(bank)
+            if not stored:
+                stored.append(region.start_job(call))
+            while stored[-1].paid_steps < len(usage):
+                stored.append(region.charge_step(stored[-1], usage[stored[-1].paid_steps]))
+            region.end_job(stored[-1])
+
+        has_crashed = ledger.crashes_at(point, work, "A")
+        work(ledger.connect("A"))
+
+        *credits, limit = funds(ledger, ann)
+        assert (10_100 - sum(credits), 100_000 - limit) == ((30 + 40 + 40) * (point + 1),) * 2
+        if not has_crashed:
+            break
+    assert point >= 20
+
+
+def test_a_job_keeps_its_credits_from_other_calls_and_pays_its_last_step(ledger, service):
+    ann = service.new_customer(plan=50)
+    region = service.region(ledger.connect("A"))
+    job = region.charge_step(region.start_job(service.new_call(ann, 40)), 40)
+
+    assert [service.use(ann, 31), service.use(ann, 30)] == ["insufficient_funds", "served"]
+    job = region.charge_step(job, 40)
+    with pytest.raises(Declined):
+        region.charge_step(job, 35)
+    assert funds(ledger, ann) == [0, 5, 0, 100_000 - 145]
+
+
 def test_an_old_call_is_declined_for_good(ledger, service):
     ann = service.new_customer(limit=1000)
     region = service.region(ledger.connect("A"))

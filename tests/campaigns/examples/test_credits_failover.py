@@ -145,6 +145,23 @@ def test_an_outage_changes_nothing_for_the_customers(service, dead, one, other):
     assert [service.total(account) for account in FLOATS] == [1_000_000] * len(FLOATS)
 
 
+def test_a_job_goes_on_while_the_home_is_down(service):
+    ann = service.sign_up("A")
+    region = service.regions["B"]
+    job = region.charge_step(region.start_job(service.new_call(ann, "B")), 30)
+    service.settle()
+
+    # These steps need more than B has fetched, and several new holds.
+    service.cluster.kill("A")
+    for _ in range(9):
+        job = region.charge_step(job, 30)
+    region.end_job(job)
+
+    service.revive("A")
+    ann.use(300)
+    service.compare(ann)
+
+
 def test_a_top_up_waits_for_the_home_and_is_bought_once(service):
     ann = service.sign_up("C")
     service.call(ann, "C", 12)
