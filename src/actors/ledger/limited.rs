@@ -186,6 +186,6 @@ impl Handler<ReadLeftBehind> for LedgerActor {
     type Result = MessageResult<ReadLeftBehind>;
 
     fn handle(&mut self, ReadLeftBehind(site): ReadLeftBehind, _: &mut Context<Self>) -> Self::Result {
-        MessageResult(SiteRemains::of(self.core.bank(), site))
+        MessageResult(SiteRemains::of(self.core.bank(), site, |old, new| self.core.awaits_confirmation(old, new)))
     }
 }

@@ -24,7 +24,7 @@ use crate::client::{Client, FromNode};
 use crate::types::shell::{option, paxbank};
 use crate::types::text::followed_by;
 use crate::types::{AccountId, Height, NodeId};
-use crate::wire::client::MemberStatus;
+use crate::wire::client::{MemberStatus, SiteRemains};
 use crate::wire::remarks::NO_LIMITS;
 use funding::FundingFlags;
 use lost::Lost;
@@ -90,6 +90,7 @@ enum MembersCommand {
 
 const REMOVE_EXAMPLES: &str = "Examples:
   paxbank members remove C --heir B          B serves the customers of C from then on
+  paxbank members remove north --heir A --confirm-replacements
   paxbank members remove north --heir A --stolen";
 
 const REMOVE_NOTES: &str = "\
@@ -97,11 +98,12 @@ A running node stops approving payments, settles its log, and leaves. You can th
 yet, the command waits for it. If the node does not respond, its unsettled approvals are lost, but paxbank members
 lost can list them from its store. The node's name cannot be reused. Stop a limited site before you remove it.
 
-If a shop that never was limited leaves with everything settled, the command confirms its card replacements, so use
---stolen after a theft. Otherwise it lists the cards whose money waits for you to confirm them.
+Money follows the cards that a removed shop has replaced only if the replacement is confirmed. The command prints a
+paxbank replace for each one that is not, and --confirm-replacements confirms them all, even after the removal. If a shop
+that never was limited leaves with everything settled, its replacements stay confirmed, so use --stolen after a theft.
 
-Exit status: 0 the node has left, 2 usage error or the node stopped before it left, 3 timed out (safe to repeat), 130
-interrupted.";
+Exit status: 0 the node has left, 1 it has left but --confirm-replacements did not confirm all, 2 usage error or the
+node stopped before it left, 3 timed out (safe to repeat), 130 interrupted.";
 
 /// Removes a node from the bank, and hands its customers to a successor.
 #[derive(Args)]
@@ -115,6 +117,9 @@ struct Remove {
     /// Lock out a site without a vote even though it may be running, and list its freezes, holds and debts.
     #[arg(long)]
     stolen: bool,
+    /// Confirm all card replacements of the shop, so that money keeps following them. Never use this after a theft.
+    #[arg(long, conflicts_with = "stolen")]
+    confirm_replacements: bool,
     /// Do not ask for confirmation. A node that does not respond is treated as lost.
     #[arg(long)]
     yes: bool,
@@ -136,13 +141,16 @@ impl Remove {
         let consent = Consent::new(self.yes, output);
         // A thief can stop a server cleanly too, so only the operator can tell a theft.
         let expected = if is_running { Departure::InOrder } else { Departure::Lost };
-        let confirms = match report.confirms_replacements(gone, expected) {
+        let confirms = match self.confirm_replacements || report.confirms_replacements(gone, expected) {
             true => {
                 " Its card replacements will be confirmed. If its server may have been stolen, use --stolen instead."
             }
             false => "",
         };
         match is_running {
+            _ if self.confirm_replacements && report.has_left(gone) => {
+                consent.confirm(&format!("{gone} has left.{confirms}"), "Confirm them?")?;
+            }
             true => consent.confirm(&format!("{gone} will leave permanently.{confirms}"), "Remove it?")?,
             false => consent.confirm(&(loss_warning(gone) + confirms), "Is it permanently offline?")?,
         }
@@ -164,48 +172,68 @@ impl Remove {
                  store, paxbank members lost --store STORE lists it."
             ),
         };
-        let mut human = format!("{gone} has left (from node {node} at height {told}). {rest}");
-        let deadline = self.deadline.deadline;
+        let mut lines = vec![format!("{gone} has left (from node {node} at height {told}). {rest}")];
+
         let mut waiting = Vec::new();
         if report.is_shop(gone) {
-            let confirms = report.confirms_replacements(gone, departure);
-            let replacements = async {
-                if confirms {
-                    return client.confirm_replacements(gone, successor, deadline).await;
-                }
-                let remains = client.shut_out(gone, successor, deadline).await?.told;
-                Ok(client.waiting_replacements(&remains, deadline).await)
-            };
-
-            match unless_interrupted(replacements, "The shop has left, and paxbank doctor lists the cards that wait.")
-                .await
-            {
-                Ok(found) => waiting = found,
-                Err(failure) => remark(followed_by(&failure.message, &stopped_following(gone, &[]))),
-            }
-            if !confirms || !waiting.is_empty() {
-                human = format!("{human}\n{}", stopped_following(gone, &waiting));
+            let confirms = self.confirm_replacements || report.confirms_replacements(gone, departure);
+            let consequence = "The shop has left. Run the command again to list its unconfirmed card replacements.";
+            match unless_interrupted(self.follow_up_replacements(&client, confirms, &mut lines), consequence).await {
+                Ok(unconfirmed) => waiting = unconfirmed,
+                Err(failure) if self.confirm_replacements => return Err(failure),
+                Err(failure) => remark(followed_by(&failure.message, consequence)),
             }
         }
 
+        let status = u8::from(self.confirm_replacements && !waiting.is_empty());
         let json = json!({ "removed": gone, "heir": successor, "height": told, "node": node, "waiting": waiting });
-        Ok(Report { human, json }.into())
+        Ok(Finished { report: Some(Report { human: lines.join("\n"), json }), status })
+    }
+
+    /// Lists or `confirms` the card replacements of a shop that has left (T6). Returns those that remain unconfirmed.
+    async fn follow_up_replacements(
+        &self,
+        client: &Client,
+        confirms: bool,
+        lines: &mut Vec<String>,
+    ) -> Result<Vec<(AccountId, AccountId)>, CommandFailure> {
+        let remains = client.shut_out(self.node, self.heir, self.deadline.deadline).await?.told;
+        let mut waiting = remains.unconfirmed();
+        let listed = waiting.len();
+
+        if confirms {
+            waiting = client.confirm_replacements(&remains, self.heir, self.deadline.deadline).await;
+        }
+        if self.confirm_replacements {
+            lines.push(format!("Confirmed card replacements: {} of {listed}.", listed - waiting.len()));
+        }
+
+        lines.extend(confirmation_lines(self.node, &waiting));
+        if !confirms && !waiting.is_empty() {
+            let repeat = paxbank("members").arg("remove").arg(self.node).option("heir", self.heir);
+            lines.push(format!(
+                "If the shop was never stolen, you can confirm them all: {repeat} --confirm-replacements"
+            ));
+        }
+        if listed == SiteRemains::LISTED_MAX {
+            lines.push("There may be more. When these are confirmed, run the command again.".to_owned());
+        }
+        Ok(waiting)
     }
 }
 
-/// Returns the advice about the lost cards that a removed shop had replaced, with the commands for those that wait (T6).
-fn stopped_following(site: NodeId, waiting: &[(AccountId, AccountId)]) -> String {
-    let mut text = format!(
-        "Money follows the cards that {site} has replaced only after you repeat their paxbank replace. Whenever money \
-         waits, paxbank doctor prints those commands."
+/// Returns the commands that confirm these replacements of a removed shop, with their explanation (T6).
+fn confirmation_lines(site: NodeId, unconfirmed: &[(AccountId, AccountId)]) -> Vec<String> {
+    if unconfirmed.is_empty() {
+        return Vec::new();
+    }
+
+    let advice = format!(
+        "Refunds and top-ups follow the cards that {site} has replaced only after you repeat their replacement. \
+         Confirm each one only if the new card is the customer's:"
     );
-    if !waiting.is_empty() {
-        text.push_str("\nThese cards wait now. Confirm each one only if the new card is the customer's:");
-    }
-    for (old, new) in waiting {
-        text += &format!("\n  {}", paxbank("replace").arg(old).arg(new));
-    }
-    text
+    let commands = unconfirmed.iter().map(|(old, new)| format!("  {}", paxbank("replace").arg(old).arg(new)));
+    [advice].into_iter().chain(commands).collect()
 }
 
 fn loss_warning(node: NodeId) -> String {

@@ -14,10 +14,10 @@ use super::{POLL_INTERVAL, failed};
 use crate::client::sites::survey::Ability;
 use crate::client::{Client, ClientError, FromNode, NodeError, Order, Outcome, StatusReport, millis, moment_after};
 use crate::types::{AccountId, Height, NodeId};
-use crate::wire::client::{CallBody, FailureCode, MemberStatus, ReadLevel, ReplyBody, SiteRemains, State};
+use crate::wire::client::{CallBody, FailureCode, MemberStatus, ReplyBody, SiteRemains, State};
 use crate::wire::members::entries_wait;
 
-/// Number of replacements that are checked or confirmed at once. They share their blocks.
+/// Number of replacements that are confirmed at once. They share their blocks.
 const REPLACEMENTS_IN_FLIGHT: usize = 64;
 
 /// The way in which a node has left the bank.
@@ -53,46 +53,37 @@ impl Client {
     ) -> Result<FromNode<Height>, ClientError> {
         let report = self.status().await?;
         let (removed_at, departure) = self.remove_as(node, heir, report.is_running(node), deadline).await?;
-        if report.confirms_replacements(node, departure) {
-            // The shop has left either way, and `doctor` lists the cards whose money waits.
-            drop(self.confirm_replacements(node, heir, deadline).await);
+
+        // The shop has left either way, and `doctor` lists the cards whose money waits.
+        if report.confirms_replacements(node, departure)
+            && let Ok(remains) = self.shut_out(node, heir, deadline).await
+        {
+            self.confirm_replacements(&remains.told, heir, deadline).await;
         }
         Ok(removed_at)
     }
 
     /// Repeats the card replacements of a removed shop at its heir, so that money keeps following them (T6). Returns
-    /// those that are not confirmed, as the old and the new account.
+    /// those that are still unconfirmed, as the old and the new account.
     pub(crate) async fn confirm_replacements(
         &self,
-        shop: NodeId,
+        remains: &SiteRemains,
         heir: NodeId,
         deadline: Duration,
-    ) -> Result<Vec<(AccountId, AccountId)>, ClientError> {
-        // For a site that has left, this call only lists what it has left behind.
-        let remains = self.shut_out(shop, heir, deadline).await?.told;
-
-        let is_unconfirmed = |old, new| async move {
-            let answer = self.send(&Order::replace(old, new).at(heir).within(deadline)).await;
-            !answer.is_ok_and(|receipt| matches!(receipt.outcome, Outcome::Approved(_)))
-        };
-        Ok(replacements_where(&remains, is_unconfirmed).await)
-    }
-
-    /// Returns the replacements of a removed shop whose old card still has free money, or cannot be read (T6).
-    pub(crate) async fn waiting_replacements(
-        &self,
-        remains: &SiteRemains,
-        deadline: Duration,
     ) -> Vec<(AccountId, AccountId)> {
-        let may_have_money = |old, _| async move {
-            let balance = self.whole_balance(old, ReadLevel::Settled, deadline).await;
-            !balance.is_ok_and(|balance| balance.told.total <= balance.told.held)
+        let confirm = |(old, new): (AccountId, AccountId)| async move {
+            let answer = self.send(&Order::replace(old, new).at(heir).within(deadline).settled()).await;
+            let is_confirmed = answer.is_ok_and(|receipt| matches!(receipt.outcome, Outcome::Approved(_)));
+            (!is_confirmed).then_some((old, new))
         };
-        replacements_where(remains, may_have_money).await
+
+        let results: Vec<_> = iter(remains.unconfirmed()).map(confirm).buffered(REPLACEMENTS_IN_FLIGHT).collect().await;
+        results.into_iter().flatten().collect()
     }
 
     /// Removes a stolen site that is not a voter, even if it is still running. Only the voters are asked. The site
-    /// receives no later block, and its unsettled approvals are lost. The call is idempotent.
+    /// receives no later block, and its unsettled approvals are lost. For a site that has left, the call only lists
+    /// what it has left behind.
     ///
     /// # Errors
     /// [`ClientError`]; [`ClientError::Failed`] if the site has a vote.
@@ -220,19 +211,6 @@ impl Client {
     }
 }
 
-/// Returns the replacements of a removed site that meet a condition, as the old and the new account.
-async fn replacements_where<Check: Future<Output = bool>>(
-    remains: &SiteRemains,
-    is_listed: impl Fn(AccountId, AccountId) -> Check,
-) -> Vec<(AccountId, AccountId)> {
-    let is_listed = &is_listed;
-    let check = |(old, new): (AccountId, AccountId)| async move { is_listed(old, new).await.then_some((old, new)) };
-
-    let replacements: Vec<_> = remains.successors.iter().map(|(part, new)| (part.whole(), *new)).collect();
-    let results: Vec<_> = iter(replacements).map(check).buffered(REPLACEMENTS_IN_FLIGHT).collect().await;
-    results.into_iter().flatten().collect()
-}
-
 /// Advice for a node that answers, and may never be able to leave by itself.
 const GIVE_UP: &str = "To give up its unsettled approvals, stop its process and try again.";
 
@@ -277,7 +255,7 @@ impl StatusReport {
         is_orderly && self.is_shop(node) && has_voter && self.allowance_of(node).is_none()
     }
 
-    fn has_left(&self, node: NodeId) -> bool {
+    pub(crate) fn has_left(&self, node: NodeId) -> bool {
         self.nodes.values().flatten().any(|status| status.heirs.contains_key(&node))
     }
 }

@@ -333,6 +333,11 @@ impl Home {
         self.limited.site_allowance(&self.local, site)
     }
 
+    /// Returns true if no money follows a replacement until somebody confirms it, because its shop has left (T6).
+    pub(crate) fn awaits_confirmation(&self, old: AccountId, new: AccountId) -> bool {
+        self.limited.awaits_confirmation(&self.local, old, new)
+    }
+
     /// Returns the debts and card replacements that may need a person's decision.
     pub(crate) fn unresolved(&self) -> Unresolved {
         Unresolved {

@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use super::{INTERRUPTED, Remove, loss_warning, stopped_following, unless_interrupted};
+use super::{INTERRUPTED, Remove, confirmation_lines, loss_warning, unless_interrupted};
 use crate::cli::consent::Consent;
 use crate::cli::{CommandFailure, Finished, Output, Report};
 use crate::client::FromNode;
@@ -20,16 +20,14 @@ impl Remove {
         let units = client.units(deadline).await?;
         let FromNode { node, told } =
             unless_interrupted(client.shut_out(gone, successor, deadline), INTERRUPTED).await?;
-        let SiteRemains { height, frozen, successors, holds, debts } = &told;
+        let SiteRemains { height, frozen, successors, holds, debts, .. } = &told;
         let mut lines = vec![
             format!("{gone} is shut out (from node {node} at height {height}). {successor} serves its customers."),
             format!("It leaves {} frozen accounts, {} holds and {} debts.", frozen.len(), holds.len(), debts.len()),
         ];
         lines.extend(list(&told, &units));
-        let waiting = client.waiting_replacements(&told, deadline).await;
-        if !successors.is_empty() {
-            lines.push(stopped_following(gone, &waiting));
-        }
+        let waiting = told.unconfirmed();
+        lines.extend(confirmation_lines(gone, &waiting));
         let json = json!({
             "removed": gone, "heir": successor, "height": height, "node": node, "frozen": frozen, "holds": holds,
             "debts": debts, "successors": successors, "waiting": waiting,

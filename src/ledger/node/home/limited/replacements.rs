@@ -141,15 +141,26 @@ impl LimitedSites {
         local.bank.has_node(site) && !self.listed.contains(&site) && !self.certified.contains(&site)
     }
 
+    /// Returns true if `new` is the successor of `old` on the word of a removed shop, so that no money follows.
+    pub(in crate::ledger::node::home) fn awaits_confirmation(
+        &self,
+        local: &LocalBank,
+        old: AccountId,
+        new: AccountId,
+    ) -> bool {
+        successors::successor_of(local, old) == Some(local.bank.whole_of(new))
+            && self
+                .namers_of(local, old, new)
+                .is_some_and(|namers| namers.iter().any(|site| !local.bank.has_node(*site)))
+    }
+
     /// Returns the replacements by removed shops for whose confirmation money waits at this node.
     pub(in crate::ledger::node::home) fn awaited_confirmations(
         &self,
         local: &LocalBank,
         forwarding: &ForwardQueue,
     ) -> BTreeSet<(AccountId, AccountId)> {
-        let is_awaited = |&(old, new): &(AccountId, AccountId)| {
-            self.namers_of(local, old, new).is_some_and(|namers| namers.iter().any(|site| !local.bank.has_node(*site)))
-        };
+        let is_awaited = |&(old, new): &(AccountId, AccountId)| self.awaits_confirmation(local, old, new);
         let step_from = |old| Some((old, successors::successor_of(local, old)?));
 
         // These accounts have a last successor, so their replacements form no circle.
