@@ -114,6 +114,8 @@ pub struct NodeConfig {
     pub site_limits: BTreeMap<NodeId, SiteLimits>,
     /// The limited sites that an earlier process knew, which the ledger needs just as early (T8).
     pub limited_before: BTreeSet<NodeId>,
+    /// True if peers show certificates, without which no site can be limited (T1).
+    pub has_tls: bool,
 }
 
 impl NodeConfig {
@@ -135,6 +137,7 @@ impl NodeConfig {
             is_limited: false,
             site_limits: BTreeMap::new(),
             limited_before: BTreeSet::new(),
+            has_tls: false,
         }
     }
 

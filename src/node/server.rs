@@ -134,6 +134,7 @@ impl ServerConfig {
     /// Takes the node's limits from its certificate and its access file, and whether it may create a ledger.
     fn apply_limits_of_access(&mut self) {
         let Some(credentials) = self.access.as_ref().map(Access::now) else { return };
+        self.node.has_tls = true;
         self.node.is_limited = credentials.identity().is_limited();
         self.node.dials_out |= self.node.is_limited;
         self.node.site_limits.extend(credentials.site_limits());

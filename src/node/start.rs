@@ -92,6 +92,9 @@ impl Start {
         }
         home.set_site_limits(&config.site_limits);
         home.remember_limited(&config.limited_before);
+        if config.has_tls {
+            home.presume_limited_after_restore();
+        }
 
         let summary = summarize(me, &bank, &known_peers);
         let mut start = Self {

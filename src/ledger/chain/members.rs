@@ -311,9 +311,14 @@ impl Members {
 
     /// Returns true if a node has left the bank as a shop, whose server may have been stolen (T6).
     pub(crate) fn is_removed_shop(&self, node: NodeId) -> bool {
+        self.heirs.contains_key(&node) && self.has_ended_as_shop(node)
+    }
+
+    /// Returns true if a node was a shop when it left, or when a restore ended its store.
+    fn has_ended_as_shop(&self, node: NodeId) -> bool {
         // Without a record, a shop is known by dialling out, as each invited one does.
         let dials_out = || self.nodes.get(&node).and_then(|member| member.address.as_deref()).is_some_and(is_dial_out);
-        self.heirs.contains_key(&node) && self.was_shop.0.get(&node).copied().unwrap_or_else(dials_out)
+        self.was_shop.0.get(&node).copied().unwrap_or_else(dials_out)
     }
 
     fn is_shop(&self, node: NodeId) -> bool {

@@ -76,6 +76,12 @@ impl Members {
         if self.changed == UNCHANGED { self.restored_founders() } else { None }
     }
 
+    /// Returns the shops that have not been admitted again since a restore.
+    pub(in crate::ledger) fn shops_away_since_restore(&self) -> impl Iterator<Item = NodeId> {
+        let ended = self.nodes.iter().filter(|(_, member)| member.incarnation == ENDED_STORE).map(|(node, _)| *node);
+        ended.filter(|node| !self.heirs.contains_key(node) && self.has_ended_as_shop(*node))
+    }
+
     /// Returns true if the node has begun a restored bank with a store that no block names yet.
     pub(super) fn has_unnamed_store(&self, node: NodeId) -> bool {
         let is_founder = self.restored_founders().is_some_and(|founders| founders.contains(&node));

@@ -93,6 +93,11 @@ impl Home {
         self.limited.remember(&self.local, sites);
     }
 
+    /// Counts the shops that have not returned since a restore as limited, until they show their certificates (T8).
+    pub(crate) fn presume_limited_after_restore(&mut self) {
+        self.limited.presume_after_restore(&self.local);
+    }
+
     /// Counts the next block for the allowances, before it is applied.
     pub(crate) fn count_for_limits(&mut self, block: &Block, is_fetched: bool) {
         self.limited.count_for_limits(&self.local, block, is_fetched);

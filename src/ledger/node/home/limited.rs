@@ -38,7 +38,9 @@ pub(super) struct LimitedSites {
     sections: BTreeSet<NodeId>,
     /// The sites that were known to be limited, and have not shown the certificate of a full node since.
     remembered: BTreeSet<NodeId>,
-    /// The shops among `sections` and `remembered`.
+    /// The shops that may have been limited before a restore. Unlike `remembered`, they are neither saved nor passed on.
+    presumed: BTreeSet<NodeId>,
+    /// The shops among `sections`, `remembered` and `presumed`.
     listed: Arc<BTreeSet<NodeId>>,
     /// The allowances of the sites with a section. Only voters have them.
     budgets: BTreeMap<NodeId, Budget>,

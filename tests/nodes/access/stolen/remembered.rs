@@ -118,3 +118,57 @@ async fn t6_an_orderly_removal_confirms_the_replacements_of_a_shop_that_never_wa
     office.until(&has("card-2@north", 500)).await;
     assert_eq!(office.ok(date).await, shortened, "the confirmation has undone a later change");
 }
+
+/// Restores A with an access file that has no section for the north, and pays 500 to the card that the north has
+/// replaced. Returns the flags of the restored A.
+async fn restore_and_top_up(office: &mut Office, voter: &str) -> String {
+    office.ok("paxbank export bank.jsonl").await;
+    office.nodes.remove("north").unwrap().terminate().await;
+    office.nodes.remove("A").unwrap().kill().await;
+    office.ok("sed -i 's/^\\[site.north]/[site.south]/' keys/access.toml").await;
+    office.ok("rm -r A; paxbank restore bank.jsonl --continue --voters A --out restored.jsonl").await;
+
+    let restored = voter.replace("--opening 1000", "--restored restored.jsonl");
+    office.run("A", &restored).await;
+    office.until("paxbank transfer A card-1@A 500 --reference top-up --wait settled").await;
+    office.until("paxbank doctor | grep 'cards that it replaced: card-1@A'").await;
+    office.ok(&has("card-1@A", 500)).await;
+    restored
+}
+
+async fn restart_voter(office: &mut Office, flags: &str) {
+    office.nodes.remove("A").unwrap().terminate().await;
+    office.run("A", flags).await;
+    office.until("paxbank transfer A card-1@A 1 --reference after-restart --wait settled").await;
+}
+
+#[tokio::test]
+async fn t8_a_shop_stays_limited_after_a_restore_with_an_access_file_that_lacks_it() {
+    let mut office = Office::with_keys().await;
+    let voter = replace_at_the_shop(&mut office, "--daily 200").await;
+    let restored = restore_and_top_up(&mut office, &voter).await;
+    restart_voter(&mut office, &restored).await;
+    office.ok(&format!("paxbank settle; {}", has("card-1@A", 501))).await;
+
+    // With its limits, the shop can return, and half of them is forwarded.
+    office.ok("paxbank invite keys north --daily 200").await;
+    office.run("north", SHOP).await;
+    office.until("paxbank members replace --waiting --yes --deadline 30s | grep 'north is back'").await;
+    office.until("paxbank balance card-2@north --output json | jq -e '.total >= 100'").await;
+    office.ok("paxbank settle; paxbank balance card-1@A --output json | jq -e '.total >= 300'").await;
+}
+
+#[tokio::test]
+async fn t8_a_shop_without_limits_counts_as_limited_only_until_it_returns_from_a_restore() {
+    let mut office = Office::with_keys().await;
+    let voter = replace_at_the_shop(&mut office, "--unlimited").await;
+    let restored = restore_and_top_up(&mut office, &voter).await;
+
+    office.run("north", SHOP).await;
+    office.until("paxbank members replace --waiting --yes --deadline 30s | grep 'north is back'").await;
+    office.until(&has("card-2@north", 500)).await;
+
+    office.nodes.remove("north").unwrap().terminate().await;
+    restart_voter(&mut office, &restored).await;
+    office.until(&has("card-2@north", 501)).await;
+}

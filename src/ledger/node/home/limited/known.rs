@@ -3,6 +3,9 @@
 //! The chain does not say so, and a section of the access file can be deleted while its shop is still a member. Money
 //! would then follow the cards that the shop's thief has named. So a site stays limited, also after a restart, until it
 //! shows the certificate of a full node.
+//!
+//! A restore loses that memory, and its access file may be older than a shop. So the voters *presume* that each shop is
+//! limited until they have seen its certificate again.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -26,12 +29,22 @@ impl LimitedSites {
         self.update_listed(local);
     }
 
+    /// Counts the shops that have not returned since a restore as limited. A shop shows its certificate when it is
+    /// admitted again, so later starts need not presume anything about it.
+    pub(in crate::ledger::node::home) fn presume_after_restore(&mut self, local: &LocalBank) {
+        // A shop never sees the certificate of another shop, so it could not correct the presumption.
+        if !local.is_shop() {
+            self.presumed = local.bank.members().shops_away_since_restore().collect();
+            self.update_listed(local);
+        }
+    }
+
     /// Records that a peer has shown the certificate of a full node.
     pub(in crate::ledger::node::home) fn trust_site(&mut self, local: &LocalBank, site: NodeId) {
         self.full_nodes.insert(site);
-        if self.remembered.remove(&site) {
-            self.update_listed(local);
-        }
+        self.remembered.remove(&site);
+        self.presumed.remove(&site);
+        self.update_listed(local);
     }
 
     /// Returns the limited members that have no section in the access file.
@@ -52,7 +65,7 @@ impl LimitedSites {
     }
 
     fn update_listed(&mut self, local: &LocalBank) {
-        let sites = self.sections.union(&self.remembered).copied();
+        let sites = self.sections.union(&self.remembered).chain(&self.presumed).copied();
         self.listed = Arc::new(sites.filter(|site| local.voters.is_shop(*site)).collect());
 
         for budget in self.budgets.values_mut().chain(&mut self.own) {
