@@ -192,6 +192,8 @@ impl Client {
                     repeated = repeated.or(paid_before);
                 }
                 Some(result) if part == account => return result,
+                // The home may not know of the replacement yet, and then approves (C19).
+                Some(Ok(receipt)) if receipt.refusal() == Some(Refusal::HasDebtsOrHolds) => return Ok(receipt),
                 Some(Ok(Receipt { outcome: Outcome::Refused(_), .. })) => {}
                 Some(Err(error)) if is_impossible_part(part, &error) => {}
                 _ => drop(not_heard.insert(self.directory.serving_node(part.home()))),

@@ -41,6 +41,8 @@ pub enum Obstacle {
     EmptyAccount = 15,
     /// The payer is empty, and the site could not read its last debit, so it has granted no overdraft.
     HistoryUnknown = 16,
+    /// The expired account is a replaced card, so only the date of its successor can be extended.
+    Replaced = 17,
     /// An obstacle of a later version.
     // serde needs this variant last, and programs may rely on its released number.
     #[serde(other)]

@@ -71,6 +71,8 @@ refusals! {
     Replaced { successor: AccountId } = "replaced",
     /// The `account` that was to replace another one is frozen or closed.
     NotOpen { account: AccountId } = "not_open",
+    /// The new card cannot take over any more lost cards, because the debts or holds of `account` would stop counting.
+    ReplacementLimit { account: AccountId } = "replacement_limit",
     /// Only `site`, which is unreachable, can refund the payment now.
     RefundElsewhere { site: NodeId } = "refund_elsewhere",
     /// The refunds would exceed the payment. `left` is the amount that can still be refunded, if it is known.
@@ -96,6 +98,8 @@ refusals! {
     NotFrozen = "not_frozen",
     /// The account cannot be closed, because it has money, holds or debts.
     NotEmpty = "not_empty",
+    /// The replaced card cannot be reopened, because it, or a card that it has replaced, has debts or holds.
+    HasDebtsOrHolds = "has_debts_or_holds",
     /// No expiry rule covers the account that was to get an expiry date.
     NoExpiryRule = "no_expiry_rule",
     /// The account has packs, so it can get neither an expiry date of its own nor a refill.
@@ -130,7 +134,8 @@ impl Refusal {
             | Self::NameOfShare { account }
             | Self::NameTaken { account }
             | Self::Replaced { successor: account }
-            | Self::NotOpen { account } => Some(account),
+            | Self::NotOpen { account }
+            | Self::ReplacementLimit { account } => Some(account),
             _ => None,
         }
     }

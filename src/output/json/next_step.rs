@@ -180,6 +180,7 @@ impl<'a> From<&'a Refusal> for Code<'a> {
             | Refusal::NameTaken { .. }
             | Refusal::Replaced { .. }
             | Refusal::NotOpen { .. }
+            | Refusal::ReplacementLimit { .. }
             | Refusal::RefundElsewhere { .. }
             | Refusal::RefundTooLarge { .. }
             | Refusal::NotHome { .. }
@@ -191,6 +192,7 @@ impl<'a> From<&'a Refusal> for Code<'a> {
             | Refusal::MoreThanHeld
             | Refusal::NotFrozen
             | Refusal::NotEmpty
+            | Refusal::HasDebtsOrHolds
             | Refusal::NoExpiryRule
             | Refusal::HasPacks
             | Refusal::NoRefill

@@ -80,6 +80,7 @@ pub(crate) struct ReasonJson {
     /// `no_float`, `not_a_sale`, `packs` or `packs_expired`. With `cut_off` or `insufficient_funds`, why no overdraft
     /// was granted: `not_a_purchase`, `empty_account` or `history_unknown`. With `unknown_account`: `may_be_new`,
     /// `new_prefix` or `payee_site`. With `unknown_payment`: `may_be_elsewhere`. With `account_exists`: `may_be_in_use`.
+    /// With `account_expired`: `replaced`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(feature = "http", schema(value_type = Option<String>))]
     pub(crate) obstacle: Option<Obstacle>,

@@ -93,6 +93,16 @@ impl Explanation<'_> {
             Refusal::NotOpen { account } => {
                 format!("The new card is frozen or closed. Reopen {account}, or choose another account.")
             }
+            Refusal::ReplacementLimit { account } => format!(
+                "The card cannot be replaced, because the new card would take over too many lost cards, and {account} \
+                 still has debts or holds. Freeze the lost card, so that nobody can pay with it. Then top up {account} \
+                 to repay its debts, charge or release its holds, and repeat the replacement. If the new card is in \
+                 use, you can also try an unused one."
+            ),
+            Refusal::HasDebtsOrHolds => "The card cannot be reopened, because it or an earlier card of its owner still \
+                has debts or holds. Top up the card that replaced it, which repays the debts, and charge or release \
+                the holds that are listed for that card."
+                .into(),
             Refusal::NotFrozen => "This site has not frozen the account. Reopen it without naming a site.".into(),
             Refusal::NotEmpty => "The account cannot be closed, because it still has funds, holds or unpaid advances. \
                 Pay out its balance, charge or release the holds, and repay the advances first."
@@ -219,7 +229,10 @@ impl Explanation<'_> {
             .map_or_else(|| "The account".into(), |account| account.to_string());
         let last_day = payer.and_then(ReceiptAccount::valid_through);
         let last_day = last_day.map_or_default(|day| format!(" It was valid through {day}."));
-        format!("{account} has expired.{last_day} {EXTEND_ADVICE}")
+        match self.receipt.obstacle {
+            Some(Obstacle::Replaced) => format!("{account} has expired, and so has the card that replaced it."),
+            _ => format!("{account} has expired.{last_day} {EXTEND_ADVICE}"),
+        }
     }
 
     fn obstacle(&self) -> Option<String> {
@@ -313,6 +326,7 @@ pub(crate) fn obstacle_text(obstacle: Obstacle) -> &'static str {
             "It is the first account with its prefix, so the other sites must confirm its opening. Try again when \
              this site has reconnected."
         }
+        Obstacle::Replaced => "Extend the card that replaced it with paxbank expire.",
         Obstacle::Other => "Upgrade paxbank for more details.",
     }
 }

@@ -290,9 +290,14 @@ pub async fn results_of(script: &str) -> Vec<Value> {
 
 /// Like [`results_of`], for a demo with these flags.
 pub async fn results_with(flags: &[&str], script: &str) -> Vec<Value> {
+    results_ending_with(0, flags, script).await
+}
+
+/// Like [`results_with`], for a script that must end with this exit status.
+pub async fn results_ending_with(status: i32, flags: &[&str], script: &str) -> Vec<Value> {
     let temporary = tempfile::tempdir().unwrap();
     let output = command(temporary.path(), &["--output", "json", "-c", script]).args(flags).output().await.unwrap();
-    assert!(output.status.success(), "{script}: {output:?}");
+    assert_eq!(output.status.code(), Some(status), "{script}: {output:?}");
 
     let stdout = String::from_utf8(output.stdout).unwrap();
     stdout.lines().skip(1).map(|line| serde_json::from_str(line).unwrap()).collect()

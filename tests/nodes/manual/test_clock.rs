@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use crate::common::bank::account;
 use crate::common::process::PATIENCE;
 use crate::http::requests::Http;
-use crate::manual::demo::{Demo, results_of, results_with};
+use crate::manual::demo::{Demo, results_ending_with, results_of, results_with};
 use crate::manual::recipes::shell;
 
 const DAY_MS: u64 = 24 * 3_600 * 1_000;
@@ -182,4 +182,22 @@ async fn a_kept_demo_continues_with_other_limits() {
     results_with(&[&keep[..], &["--overdraft", "card:*@*=10"]].concat(), "A B 5 settled").await;
 
     assert_eq!(results_with(&keep, "balance B").await[0]["total"], 105);
+}
+
+#[tokio::test]
+async fn a_refund_to_an_expired_lost_card_advises_extending_its_replacement_without_naming_it() {
+    let setup = "open breakage@A; expiry --for 'gift-*' --after 20d --grace 30d --rest-to breakage@A; A B 1 settled; \
+        transfer A gift-1@A 50 --open --wait settled; transfer gift-1@A B 20 --reference order --wait settled; \
+        open gift-2@A; open gift-3@A; replace gift-1@A gift-2@A; replace gift-2@A gift-3@A; advance 25d";
+    let script = "refund order --reference 1; transfer B gift-1@A 5; transfer B gift-3@A 5; \
+        expire gift-3@A --on 2999-01-01; replace gift-1@A gift-2@A; refund order --reference 2 --wait settled";
+    let results = results_ending_with(1, &[], &format!("{setup}; {script}")).await;
+    let [.., refund, load, of_new, _, repeat, later] = &results[..] else { panic!() };
+
+    let advice = "gift-1@A has expired, and so has the card that replaced it. Extend the card that replaced it with \
+        paxbank expire.";
+    assert_eq!([&refund["reason"]["message"], &load["reason"]["message"]], [advice; 2]);
+    assert!(!refund.to_string().contains("gift-3"), "{refund}");
+    assert_eq!(of_new["reason"]["message"], "gift-3@A has expired. Extend it with paxbank expire.");
+    assert_eq!([&repeat["outcome"], &later["outcome"]], ["approved"; 2], "{repeat} {later}");
 }

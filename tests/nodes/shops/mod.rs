@@ -8,6 +8,7 @@ mod counter;
 mod example_till;
 #[cfg(target_os = "linux")]
 mod failover;
+mod liabilities;
 mod lines;
 mod lost_cards;
 #[cfg(target_os = "linux")]

@@ -44,7 +44,8 @@ pub(in crate::cli::commands) const REOPEN_EXAMPLES: &str = "Examples:
 
 pub(in crate::cli::commands) const REOPEN_NOTES: &str = "\
 Only the site that froze an account can lift that freeze, so the command asks all sites, and lists those that it could
-not reach. Reopening a replaced card undoes its replacement, so the command asks first, and a script needs --yes.
+not reach. Reopening a replaced card undoes its replacement, so the command asks first, and a script needs --yes. It
+is refused while that card, or a card that it has replaced, has debts or holds.
 
 Exit status: 0 reopened, 1 refused, 2 usage error or not confirmed, 3 no node reachable and nothing sent, 4 outcome
 unknown, or an unreachable site keeps the account frozen: retry with the printed id in --id.";
@@ -215,7 +216,7 @@ impl StateArgs {
         }
         let present = result.as_ref().ok().and_then(|receipt| receipt.state).filter(|present| *present != state);
         let replacement = successor.zip(result.as_ref().ok());
-        let moved = replacement.and_then(|(new, receipt)| successor_text(new, receipt));
+        let moved = replacement.and_then(|(new, receipt)| successor_text(account, new, self.at, receipt));
         let next_steps = replacement.and_then(|(_, receipt)| steps_for_expired_card(account, self.at, receipt));
         let mut finished = finished(&what, id, account, order.wait, result, Typed::CommandLine)?;
 
@@ -263,12 +264,20 @@ fn steps_for_expired_card(old: AccountId, at: Option<NodeId>, receipt: &Receipt)
     ))
 }
 
-/// Returns a line about the new account of a replacement.
-fn successor_text(new: AccountId, receipt: &Receipt) -> Option<String> {
-    if let Some(Refusal::UnknownAccount { account }) = receipt.refusal() {
-        let advice = format!("Nothing is frozen or moved. To open the new account: {}", paxbank("open").arg(new));
-        return (account == new).then_some(advice);
+/// Returns a line about the new account of a replacement, or the command that helps after its refusal.
+fn successor_text(old: AccountId, new: AccountId, at: Option<NodeId>, receipt: &Receipt) -> Option<String> {
+    match receipt.refusal() {
+        Some(Refusal::UnknownAccount { account }) => {
+            let open = paxbank("open").arg(new);
+            return (account == new).then(|| format!("Nothing is frozen or moved. To open the new account: {open}"));
+        }
+        Some(Refusal::ReplacementLimit { .. }) => {
+            let freeze = paxbank("freeze").arg(old).option_if("at", at);
+            return Some(format!("Nothing is frozen or moved. To stop the lost card: {freeze}"));
+        }
+        _ => {}
     }
+
     let has = Unit::of(new).show(receipt.balance?.amount);
     let is_all = receipt.not_heard.is_empty() && receipt.out_of_reach.is_empty() && receipt.left_behind.is_none();
     Some(format!("{new} has {has}.{}", if is_all { "" } else { " Any further money follows by itself." }))

@@ -126,12 +126,26 @@ impl Home {
 
         match order.operation.action {
             Action::Set { state, .. } => holds::grounds_against_state(&self.local, state, account)
-                .or_else(|| successors::grounds_against_successor(&self.local, order, self.inherited_date(order))),
+                .or_else(|| self.grounds_against_succession(order)),
             // A change of an end or a refill is a transfer of 0 (E2, F1).
             Action::Transfer { .. } => schedules::grounds_against(&self.local, order),
             _ if !self.local.can_open(account) => Some(self.local.grounds(account, Refusal::AccountExists { account })),
             _ => self.grounds_against_name(account).or_else(|| schedules::grounds_against(&self.local, order)),
         }
+    }
+
+    /// Returns why an order may not make or undo a replacement. A lost approval is repeated whatever debts and holds the
+    /// cards have by now (R19).
+    fn grounds_against_succession(&self, order: &AccountOrder) -> Option<Grounds> {
+        let is_repetition = self.is_repetition(order);
+        if !is_repetition && let Some(grounds) = successors::grounds_against_reopening(&self.local, order) {
+            return Some(grounds);
+        }
+        successors::grounds_against_successor(&self.local, order, self.inherited_date(order), is_repetition)
+    }
+
+    fn is_repetition(&self, order: &AccountOrder) -> bool {
+        self.repetitions.repeated_ms(order.account(), order.operation.id).is_some()
     }
 
     /// Appends the entries of an order that has passed all checks, or answers `Busy` if the log has no room for them.
@@ -180,8 +194,7 @@ impl Home {
     /// Returns the expiry date that a replacement gives to its successor (C9). The repetition of a lost approval gives
     /// none, because the lost change of the date is repeated separately, unless a later change has overruled it (R19).
     fn inherited_date(&self, order: &AccountOrder) -> Option<InheritedDate> {
-        let is_repetition = self.repetitions.repeated_ms(order.account(), order.operation.id).is_some();
-        if is_repetition { None } else { InheritedDate::of(&self.local, &self.limited, &self.links, order) }
+        if self.is_repetition(order) { None } else { InheritedDate::of(&self.local, &self.limited, &self.links, order) }
     }
 
     /// Returns what became of an earlier request with the same id or reference, or `None` if the order is new.

@@ -4,10 +4,12 @@
 //! This file decides the request, `forward.rs` moves the money, and `terms.rs` dates that money. `dates.rs` passes on
 //! the expiry date, and `refills.rs` the refills. `rivals.rs` finds the cards that were replaced twice, and `lineage.rs`
 //! answers questions about a card with its predecessors. `changes.rs` records when those answers change.
+//! `liabilities.rs` keeps their debts and holds in that lineage.
 
 mod changes;
 mod dates;
 mod forward;
+mod liabilities;
 mod lineage;
 mod refills;
 mod rivals;
@@ -24,6 +26,7 @@ use crate::types::{AccountId, Amount};
 pub(super) use changes::LineageChanges;
 pub(super) use dates::{InheritedDate, unconfirmed_date, writes_date_of};
 pub(super) use forward::{ForwardQueue, Succession, funded_parts};
+pub(super) use liabilities::grounds_against_reopening;
 pub(super) use lineage::CardLineage;
 pub(super) use refills::{RefillMove, affected_refills};
 pub(super) use rivals::split_cards;
@@ -92,6 +95,7 @@ pub(super) fn grounds_against_successor(
     local: &LocalBank,
     order: &AccountOrder,
     inherited: Option<InheritedDate>,
+    is_repetition: bool,
 ) -> Option<Grounds> {
     let old = local.bank.whole_of(order.account());
     let new = local.bank.whole_of(order.successor()?);
@@ -107,7 +111,10 @@ pub(super) fn grounds_against_successor(
         _ if old == new => because(Refusal::SameAccount),
         // The old date revives a successor that has expired while its replacement was unconfirmed (C10).
         Some(named) if named == new && inherited.is_some() => return None,
-        Some(named) if named == new && local.has_expired(new) => expired_account_grounds(local, new),
+        // The date of a successor that was replaced in turn does not matter, because money only passes through it.
+        Some(named) if named == new && local.has_expired(new) && receiver_for(local, new).is_none() => {
+            expired_account_grounds(local, new)
+        }
         // The successor was closed since, or the replacements form a circle.
         Some(named) if named == new && receiver_for(local, old).is_none() => because(Refusal::NotOpen { account: new }),
         Some(named) if named == new => return None,
@@ -116,6 +123,9 @@ pub(super) fn grounds_against_successor(
         None if local.has_expired(old) => expired_account_grounds(local, old),
         None if !local.bank.units().is_one_unit(old, new) => because(Refusal::OtherUnit),
         None if order.most.is_some_and(|most| moved() > most) => because(Refusal::OverLimit),
+        None if !is_repetition && let Some(account) = liabilities::displaced_card(local, order.account(), new) => {
+            because(Refusal::ReplacementLimit { account })
+        }
         None if local.usable_place(new).is_none() => because(Refusal::UnknownAccount { account: new }),
         None if !local.state_of(new).is_open() => because(Refusal::NotOpen { account: new }),
         None if local.has_expired(new) => expired_account_grounds(local, new),

@@ -121,6 +121,7 @@ impl Cause {
             ("name_taken", Some(account)) => Refusal::NameTaken { account },
             ("replaced", Some(successor)) => Refusal::Replaced { successor },
             ("not_open", Some(account)) => Refusal::NotOpen { account },
+            ("replacement_limit", Some(account)) => Refusal::ReplacementLimit { account },
             _ => Refusal::from_code(code),
         }
     }

@@ -35,6 +35,7 @@ fn refusals() -> Vec<Refusal> {
         Refusal::NameTaken { account },
         Refusal::Replaced { successor: account },
         Refusal::NotOpen { account },
+        Refusal::ReplacementLimit { account },
         Refusal::RefundElsewhere { site: node() },
         Refusal::RefundTooLarge { left: None },
         Refusal::NotHome { home: node() },

@@ -78,20 +78,48 @@ async fn delete_section(office: &Office) {
 }
 
 #[tokio::test]
-async fn t6_an_orderly_removal_of_a_limited_shop_lists_the_cards_that_wait() {
+async fn t6_an_orderly_removal_of_a_limited_shop_lists_its_unconfirmed_replacements_and_a_flag_confirms_them() {
+    const REMOVE: &str = "paxbank members remove north --heir A --yes --deadline 50s";
     let mut office = Office::start().await;
     replace_at_the_shop(&office).await;
     office.ok("till open card-6@north --wait settled; till replace card-1@A card-6@north --wait settled").await;
+    office.ok("till open card-7@north --wait settled; till replace card-3@A card-7@north --wait settled").await;
+    office.ok("paxbank replace card-3@A card-7@north --at B").await;
 
+    // Card 4 is empty, and money waits on card 1.
     office.nodes.remove("north").unwrap().terminate().await;
-    let removal = office.ok("paxbank members remove north --heir A --yes --deadline 50s").await;
+    let removal = office.ok(REMOVE).await;
     let confirm = "paxbank replace card-1@A card-6@north";
-    assert!(removal.contains(confirm) && !removal.contains("card-4"), "{removal}");
+    assert!(removal.contains(confirm) && removal.contains("paxbank replace card-4@north card-5@north"), "{removal}");
+    assert!(removal.contains("--heir A --confirm-replacements") && !removal.contains("card-3"), "{removal}");
     office.until(&format!("paxbank doctor | grep 'confirm it: {confirm}'")).await;
     office.ok("paxbank balance card-6@north --output json | jq -e '.total <= 100'").await;
 
     office.until(confirm).await;
     office.until(&has("card-6@north", 300)).await;
+
+    office.fails(&format!("{REMOVE} --confirm-replacements --stolen"), "cannot be used with").await;
+    office.fails("paxbank members remove north --heir A --confirm-replacements", "will be confirmed").await;
+    office.ok("paxbank transfer B card-4@north 500 --wait settled; paxbank settle").await;
+    office.ok(&has("card-5@north", 30)).await;
+
+    office.ok(&format!("{REMOVE} --confirm-replacements | grep 'replacements: 1 of 1'")).await;
+    office.until(&has("card-5@north", 530)).await;
+    office.ok(&format!("{REMOVE} --output json | jq -e '.waiting == []'")).await;
+}
+
+#[tokio::test]
+async fn c19_a_card_with_a_hold_is_reopened_once_the_shop_that_replaced_it_is_removed() {
+    let office = Office::start().await;
+    let theft = "paxbank hold card-1@A B 5 --wait settled; paxbank hold card-2@A B 5 --wait settled
+        till open card-5@north --wait settled; till replace card-1@A card-5@north; till replace card-2@A card-5@north";
+    office.ok(theft).await;
+    office.ok("paxbank replace card-2@A card-5@north --at B").await;
+    office.fails("paxbank reopen card-1@A --yes", "still has debts or holds").await;
+
+    office.ok("paxbank members remove north --heir A --stolen --yes --deadline 50s").await;
+    office.until("paxbank reopen card-1@A --yes").await;
+    office.fails("paxbank reopen card-2@A --yes", "still has debts or holds").await;
 }
 
 #[tokio::test]

@@ -7,6 +7,7 @@
 use std::collections::BTreeSet;
 
 use super::rules::Judge;
+use crate::ledger::node::home::successors::is_replaced;
 use crate::ledger::refusal::Refusal;
 use crate::ledger::requests::answers::Facts;
 use crate::ledger::{Grounds, Leg, Obstacle, Split};
@@ -18,7 +19,13 @@ impl Judge<'_> {
         let facts = self.with_possible_sellers(grounds, facts);
         let facts = self.with_missing_voters(grounds, facts);
         let waiting = self.waiting_sites_behind(grounds, &facts);
-        Facts::new(None, Split { waiting, slow: self.slow_sites_behind(grounds), ..facts })
+        let obstacle = match *grounds.refusal() {
+            Refusal::AccountExpired { account: Some(card) } if is_replaced(self.local, card) => {
+                Some(Obstacle::Replaced)
+            }
+            _ => facts.obstacle,
+        };
+        Facts::new(None, Split { obstacle, waiting, slow: self.slow_sites_behind(grounds), ..facts })
     }
 
     /// Returns the sites that a refusal has missed although they are connected.

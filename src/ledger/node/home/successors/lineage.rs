@@ -40,6 +40,30 @@ impl CardLineage {
         account: AccountId,
         is_followed: impl Fn(Succession) -> bool,
     ) -> Self {
+        let is_step = |step: Succession| successor_of(local, step.old) == Some(step.new) && is_followed(step);
+        Self::search(local, account, |new| local.encumbrances.parts_naming(new), is_step)
+    }
+
+    /// Returns the lineage that `card` would have if the freeze of `part` named it as the successor.
+    pub(super) fn after_replacing(local: &LocalBank, part: AccountId, card: AccountId) -> Self {
+        // The parts stay in the order of their names, which decides between cards that are equally near.
+        let parts_naming = |new| {
+            let before = local.encumbrances.parts_naming(new).take_while(move |other| *other < part);
+            let after = local.encumbrances.parts_naming(new).skip_while(move |other| *other < part);
+            before.chain((new == card).then_some(part)).chain(after)
+        };
+
+        let is_step =
+            |Succession { old, new }| old == local.bank.whole_of(part) || successor_of(local, old) == Some(new);
+        Self::search(local, card, parts_naming, is_step)
+    }
+
+    fn search<Parts: Iterator<Item = AccountId>>(
+        local: &LocalBank,
+        account: AccountId,
+        parts_naming: impl Fn(AccountId) -> Parts,
+        is_step: impl Fn(Succession) -> bool,
+    ) -> Self {
         let card = local.bank.whole_of(account);
         let mut replacements: Vec<Succession> = Vec::new();
 
@@ -47,7 +71,7 @@ impl CardLineage {
         let mut next = Some(card);
         let mut visited = 0;
         while let Some(new) = next {
-            for part in local.encumbrances.parts_naming(new) {
+            for part in parts_naming(new) {
                 if replacements.len() == PREDECESSORS_MAX {
                     break;
                 }
@@ -55,7 +79,7 @@ impl CardLineage {
                 // Several sites may have named the same successor, and a circle leads back to the card itself.
                 let old = local.bank.whole_of(part);
                 let is_known = old == card || replacements.iter().any(|known| known.old == old);
-                if !is_known && successor_of(local, old) == Some(new) && is_followed(Succession { old, new }) {
+                if !is_known && is_step(Succession { old, new }) {
                     replacements.push(Succession { old, new });
                 }
             }
