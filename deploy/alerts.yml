@@ -121,7 +121,7 @@ groups:
         expr: increase(paxbank_paid_twice_total[30m]) > 0
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} has found an order that two sites both paid"
+          summary: "{{ $labels.instance }} has found an order that was paid twice"
           advice: Look up the reference in the node's log. paxbank find --reference then prints the refund command.
       - alert: PaxbankAdvancesOpen
         expr: >-

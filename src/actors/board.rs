@@ -7,6 +7,7 @@
 //! - [`WhenHalted`] and [`Serve`] subscribe to the node's halt.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use actix::{Actor, Context, Handler, Message as ActixMessage, Recipient};
 use tokio::sync::oneshot;
@@ -37,7 +38,7 @@ use crate::ledger::effect::HaltReason;
 use crate::paxos::liaison::SiteState;
 use crate::store::id_ranges::SharedIdRanges;
 use crate::types::text::brief;
-use crate::types::{Hash, Height, NodeId};
+use crate::types::{AccountId, Hash, Height, NodeId};
 use crate::wire::access::Access;
 use crate::wire::client::{PeerStatuses, State, Status};
 
@@ -108,6 +109,8 @@ pub(crate) struct BankSummary {
     pub(crate) money: Totals,
     /// The newest version of the protocol that each peer spoke when it was last connected.
     pub(crate) newest: BTreeMap<NodeId, u32>,
+    /// Each replaced part with its successor.
+    pub(crate) replacements: Arc<[(AccountId, AccountId)]>,
 }
 
 impl Handler<BankSummary> for Board {

@@ -25,7 +25,7 @@ use super::shared::time_left::BlockProgress;
 use crate::ledger::{Block, Genesis};
 use crate::paxos::BlocksRequest;
 use crate::store::index::{IndexThread, Question, Reached, ReferenceFilter};
-use crate::types::{Height, NodeId};
+use crate::types::{AccountId, Height, NodeId};
 pub(crate) use health::IndexHealth;
 use health::IndexState;
 
@@ -87,6 +87,8 @@ pub(crate) struct Feed {
     pub(crate) head: Recipient<ReadHead>,
     /// The nodes that were added to the bank, in the order of their addition.
     pub(crate) added: Vec<NodeId>,
+    /// The replacements that are in force, as the old and the new account.
+    pub(crate) replacements: Arc<[(AccountId, AccountId)]>,
 }
 
 /// The actor that feeds the index.
@@ -159,14 +161,14 @@ impl IndexActor {
 
     /// Opens the index for the current chain of the store.
     fn open(&mut self, ctx: &mut Context<Self>) {
+        let Some(feed) = &self.feed else { return };
         if self.thread.is_none() {
             match IndexThread::spawn(self.path.clone(), self.genesis.clone(), self.filter()) {
-                Ok(thread) => self.thread = Some(thread),
+                Ok(thread) => self.thread.insert(thread).start_with_replacements(&feed.replacements),
                 Err(error) => return self.record_failure(error.to_string(), ctx),
             }
         }
 
-        let Some(feed) = &self.feed else { return };
         let (reply_to, view) = oneshot::channel();
         feed.head.do_send(ReadHead(reply_to));
         ctx.spawn(view.into_actor(self).map(|view, actor, ctx| {

@@ -243,8 +243,8 @@ impl Server {
             ports.overdrafts = config.overdrafts.iter().map(Overdraft::to_string).collect();
         }
         if let Ok(index) = &index {
-            let added = node.summary().added.clone();
-            index.do_send(Feed { blocks: ports.blocks.clone(), head: ports.head.clone(), added });
+            let BankSummary { added, replacements, .. } = node.summary().clone();
+            index.do_send(Feed { blocks: ports.blocks.clone(), head: ports.head.clone(), added, replacements });
         }
         let service = Service { node: id, genesis, ports, searches };
         let listener = ListenerActor::new(client_listener, service.clone())

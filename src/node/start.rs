@@ -352,5 +352,6 @@ fn summarize(me: NodeId, bank: &Bank, known_peers: &BTreeMap<NodeId, Peer>) -> B
         changed,
         money,
         newest,
+        replacements: bank.marks().successors().collect(),
     }
 }

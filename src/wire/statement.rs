@@ -190,6 +190,10 @@ pub struct Referred {
     /// All accounts that the payment names as payers, after [`Referred::join_payers`].
     #[serde(skip)]
     pub(crate) named: Vec<AccountId>,
+    /// The first card of the payer, if it has taken the place of a lost one (C20). After [`Referred::join_payers`], those
+    /// of all payers.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) first_cards: Vec<AccountId>,
     /// The sum of the later payments with the same id, payer and payee, if the page may lack some of them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) paid_later: Option<Amount>,
@@ -211,6 +215,7 @@ impl Referred {
             kind: ReferenceKind::Payment,
             is_in_batch: false,
             named: Vec::new(),
+            first_cards: Vec::new(),
             paid_later: None,
         }
     }
@@ -241,7 +246,12 @@ impl Referred {
             let shown = paying.chain(placeholder);
             // A single payer is in `from`.
             let named = if named.len() > 1 { named } else { Vec::new() };
-            joined.extend(shown.map(|entry| Self { named: named.clone(), ..entry.clone() }));
+            let first_cards: Vec<_> = payment.iter().flat_map(|entry| &entry.first_cards).copied().collect();
+            joined.extend(shown.map(|entry| Self {
+                named: named.clone(),
+                first_cards: first_cards.clone(),
+                ..entry.clone()
+            }));
         }
         *entries = joined;
     }
@@ -270,6 +280,7 @@ impl Referred {
         PaidEntry {
             refunded: self.refunded,
             named: &self.named,
+            first_cards: &self.first_cards,
             paid_later: self.paid_later.unwrap_or_default(),
             ..PaidEntry::new(self.id, Debit::of_part(self.from), self.to, self.amount, self.time_ms)
         }

@@ -59,7 +59,12 @@ async fn started(
     let store =
         FakeStore { genesis: chain.genesis.clone(), blocks: chain.blocks.clone(), reads: reads.clone() }.start();
     let index = IndexActor::new(directory.path().join("index"), chain.genesis.clone()).start();
-    index.do_send(Feed { blocks: store.clone().recipient(), head: store.recipient(), added: Vec::new() });
+    index.do_send(Feed {
+        blocks: store.clone().recipient(),
+        head: store.recipient(),
+        added: Vec::new(),
+        replacements: [].into(),
+    });
     while ask(&index, chain, Height(0)).await.is_err() {
         tokio::task::yield_now().await;
     }
@@ -154,7 +159,12 @@ async fn an_index_waits_for_the_thread_from_before_a_restart_and_does_not_fail()
 
     let store = FakeStore { genesis: chain.genesis.clone(), blocks: Vec::new(), reads: Arc::default() }.start();
     let index = IndexActor::new(path, chain.genesis.clone()).start();
-    index.do_send(Feed { blocks: store.clone().recipient(), head: store.recipient(), added: Vec::new() });
+    index.do_send(Feed {
+        blocks: store.clone().recipient(),
+        head: store.recipient(),
+        added: Vec::new(),
+        replacements: [].into(),
+    });
     assert_eq!(ask(&index, &chain, Height(0)).await.unwrap_err().code, FailureCode::NotReady);
 
     drop(earlier);
@@ -172,7 +182,12 @@ async fn a_question_waits_a_moment_for_an_index_that_is_being_opened() {
     let index = IndexActor::new(directory.path().join("index"), chain.genesis.clone()).start();
     // This store never runs, so the index never opens.
     let store = Context::<FakeStore>::new();
-    index.do_send(Feed { blocks: store.address().recipient(), head: store.address().recipient(), added: Vec::new() });
+    index.do_send(Feed {
+        blocks: store.address().recipient(),
+        head: store.address().recipient(),
+        added: Vec::new(),
+        replacements: [].into(),
+    });
     for least_wait in [OPENING_PATIENCE, Duration::ZERO] {
         let began = Instant::now();
         assert_eq!(ask(&index, &chain, Height(0)).await.unwrap_err().code, FailureCode::NotReady);

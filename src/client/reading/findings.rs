@@ -119,8 +119,9 @@ impl Findings {
 impl Findings<Referred> {
     /// Returns the earlier payment that `payment` duplicates, unless that one has been refunded.
     ///
-    /// Two sites can both pay the same reference for one account during a network partition, and you should then refund
-    /// the later payment. If it has several payers, each of its entries counts as a duplicate.
+    /// During a network partition, two sites can both pay the same reference for one account, or for a lost card and its
+    /// replacement. You should then refund the later payment. If it has several payers, each of its entries counts as a
+    /// duplicate.
     pub fn duplicate_of(&self, payment: &Referred) -> Option<&Referred> {
         // A search by the key of a batch finds payments with different references.
         let is_same_order =

@@ -242,7 +242,7 @@ fn identity(entry: &Referred) -> (AccountId, TransferId, AccountId) {
 /// Sorts entries by time, and keeps the most complete copy of each: a settled one, with the largest sum of refunds.
 pub(super) fn newest_first(entries: impl Iterator<Item = Referred>) -> Vec<Referred> {
     let mut entries: Vec<_> = entries.collect();
-    entries.sort_by_key(|entry| (identity(entry), Reverse((entry.height, entry.refunded))));
+    entries.sort_by_key(|entry| (identity(entry), Reverse((entry.height, entry.refunded, entry.first_cards.len()))));
     entries.dedup_by_key(|entry| identity(entry));
     entries.sort_by_key(|entry| Reverse(entry.time_ms));
     entries

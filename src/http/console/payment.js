@@ -176,7 +176,7 @@ function header(one, rights, level) {
             fact('Site', site),
             fact('Time', (amount || one.state) && moment(one.time_ms ?? timeOf(one.id)))),
         remark && el('p', { class: 'remarks' }, unbroken(remark)),
-        one.duplicate_of && el('p', { class: 'remarks' }, 'This order was paid twice. ', el('a', { href: `#/payments/${one.duplicate_of}` }, 'Another site was first'), '.'),
+        one.duplicate_of && el('p', { class: 'remarks' }, 'This order was paid twice. ', el('a', { href: `#/payments/${one.duplicate_of}` }, 'Another payment was first'), '.'),
         one.outcome && notice({ ...one, hold_state: undefined }));
 }
 

@@ -225,7 +225,8 @@ impl Numbers {
         for (wait, values) in WAITS.iter().zip(counts.latencies()) {
             histogram(latencies.encode_family(&[("wait", *wait)])?, LATENCIES_MS.map(|ms| ms * 1_000), values)?;
         }
-        let help = "Settled payments whose reference another site had already paid for the same account";
+        let help =
+            "Settled payments whose reference another site or another card had already paid for the same customer";
         counter(encoder, "paid_twice", help, Some(self.monitor.paid_twice()))?;
         let help = "Orders that took over a second, or over five if they waited for settlement";
         counter(encoder, "slow_orders", help, Some(self.monitor.service().ports.slow_orders.total()))?;

@@ -9,7 +9,8 @@
 //!
 //! - Entries form one *payment* if they share the id, the deciding site, the payee and the time.
 //! - A reference names an order, so two payments with one reference are *duplicates* if different sites have made them
-//!   for the same payer. The earlier one is the *original*, and the name of the site breaks a tie.
+//!   for the same payer, or if a lost card and its replacement have (C20). The earlier one is the *original*, and the name
+//!   of the site breaks a tie.
 //! - A refund names only an id, a payer and a payee. If several payments share these, the latest is refunded first.
 //! - The retry of an order reports the payment of which most is *kept*, that is, not refunded.
 
@@ -50,6 +51,8 @@ pub(crate) struct PaidEntry<'a> {
     pub(crate) refunded: Option<Amount>,
     /// All payers that the request has named, if there are several.
     pub(crate) named: &'a [AccountId],
+    /// The first cards of those payers that have taken the place of a lost card.
+    pub(crate) first_cards: &'a [AccountId],
     /// The result of [`PaidEntry::paid_after`] for the whole chain. Needed if the entry is on a page that may lack some
     /// payments with its id.
     pub(crate) paid_later: Amount,
@@ -58,7 +61,17 @@ pub(crate) struct PaidEntry<'a> {
 impl PaidEntry<'_> {
     /// Returns an entry with one payer, whose refunds are unknown.
     pub(crate) fn new(id: TransferId, debit: Debit, payee: AccountId, amount: Amount, time_ms: u64) -> Self {
-        Self { id, debit, payee, amount, time_ms, refunded: None, named: &[], paid_later: Amount::ZERO }
+        Self {
+            id,
+            debit,
+            payee,
+            amount,
+            time_ms,
+            refunded: None,
+            named: &[],
+            first_cards: &[],
+            paid_later: Amount::ZERO,
+        }
     }
 
     /// Returns true if two entries with one reference belong to the same payment.
@@ -69,6 +82,7 @@ impl PaidEntry<'_> {
     /// Returns true if the payments of two entries with one reference are duplicates, in either order.
     pub(crate) fn is_duplicate(&self, other: &PaidEntry<'_>) -> bool {
         self.debits().any(|one| other.debits().any(|another| one.duplicates(another)))
+            || self.has_same_customer(other) && !self.has_same_payer(other) && !self.is_same_payment(other)
     }
 
     /// Returns the sum that later payments have paid under the id, the payer and the payee of this entry.
@@ -99,6 +113,18 @@ impl PaidEntry<'_> {
 
     fn debits(&self) -> impl Iterator<Item = Debit> {
         self.named.iter().map(|payer| Debit { payer: *payer, ..self.debit }).chain([self.debit])
+    }
+
+    fn has_same_payer(&self, other: &PaidEntry<'_>) -> bool {
+        self.debits().any(|one| other.debits().any(|another| one.payer == another.payer))
+    }
+
+    fn has_same_customer(&self, other: &PaidEntry<'_>) -> bool {
+        self.cards().any(|one| other.cards().any(|another| one == another))
+    }
+
+    fn cards(&self) -> impl Iterator<Item = AccountId> {
+        self.debits().map(|debit| debit.payer).chain(self.first_cards.iter().copied())
     }
 
     fn is_refunded(&self) -> bool {

@@ -206,8 +206,8 @@ pub(crate) struct PaymentJson {
     /// `refunded` as a text.
     #[serde(skip_serializing_if = "Option::is_none")]
     refunded_text: Option<Digits>,
-    /// An earlier payment of the same account with this reference, by another site. The order is paid twice: refund
-    /// this payment.
+    /// An earlier payment with this reference, by the same account at another site, or by a card that replaced it or
+    /// that it replaced. The order is paid twice: refund this payment.
     #[serde(skip_serializing_if = "Option::is_none")]
     duplicate_of: Option<TransferId>,
 }

@@ -144,6 +144,7 @@ impl Reads {
             ReplyBody::ShutOut(left) => {
                 left.frozen.retain(|account| self.may_read(*account));
                 left.successors.retain(|account, successor| self.may_read(*account) && self.may_read(*successor));
+                left.confirmed.retain(|account| left.successors.contains_key(account));
                 left.holds.retain(|hold| self.may_read_hold(hold));
                 left.debts.retain(|debt| self.may_read(debt.float));
             }
@@ -181,6 +182,9 @@ impl Reads {
             ReplyBody::Referred(found) | ReplyBody::ReferredPage { entries: found, .. } => {
                 for one in found {
                     fit_details(Some(&mut one.details));
+                    if !one.first_cards.is_empty() && !self.may_learn_predecessors(one.from) {
+                        one.first_cards.clear();
+                    }
                 }
             }
             _ => {}

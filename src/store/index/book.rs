@@ -10,6 +10,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use super::account::Account;
+use super::duplicates::Successors;
 use super::key_table::{KeyTable, RECENT_KEYS_MAX};
 use super::names::SortedAccounts;
 use super::references::{PaidTwice, SearchKey};
@@ -47,6 +48,7 @@ pub(super) struct ChainIndex {
     /// The accounts by their numbers.
     pub(super) accounts: Accounts<Account>,
     pub(super) replacements: Replacements,
+    pub(super) successors: Successors,
     /// True if a remote part has used a reference. Until then, no order is paid at two sites.
     pub(super) has_references_of_remote_parts: bool,
     pub(super) zones: ZoneMap,
@@ -93,6 +95,7 @@ impl ChainIndex {
             nodes,
             accounts: Accounts::new(),
             replacements: Replacements::default(),
+            successors: Successors::default(),
             has_references_of_remote_parts: false,
             zones: ZoneMap::default(),
             sorted: SortedAccounts::default(),
@@ -444,7 +447,11 @@ impl ChainIndex {
                 return if is_new { Ok(()) } else { Err(mismatch()) };
             }
             // These operations move no money.
-            Action::Hold { .. } | Action::Set { .. } => return Ok(()),
+            Action::Hold { .. } => return Ok(()),
+            Action::Set { account, state } => {
+                self.successors.note_state(account, state, details);
+                return Ok(());
+            }
         };
 
         let mut side = |name: &AccountId, place: Option<Place>, balance: fn(Amount, Amount) -> Option<Amount>| {
@@ -469,9 +476,6 @@ impl ChainIndex {
             for row in details_rows(details, seq, SaleAccounts { payer, payee }) {
                 self.push(&row);
             }
-            if details.replaces_payer() {
-                self.replacements.add(*from, *to);
-            }
             self.check_paid_twice(id, *from, details)?;
             self.add_keys_of_details(position, debit.account, *from, details)?;
         }
@@ -488,7 +492,13 @@ impl ChainIndex {
                 self.end_spans(side.account)?;
             }
         }
-        Ok(())
+
+        // These checks read the entries of the accounts, which are complete only now.
+        match details {
+            Some(details) if details.replaces_payer() => self.add_replacement(*from, *to),
+            Some(details) if details.reference.is_some() => self.check_other_cards(position, *from),
+            _ => Ok(()),
+        }
     }
 
     /// Ends the span with the last entry of an account, and wider spans that are full.

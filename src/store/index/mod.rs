@@ -13,10 +13,11 @@
 //! [`row`] defines the content of the file, [`rows`] reads and writes it, and [`book`] adds blocks. [`past`],
 //! [`whole`], [`references`], [`reference_search`], [`keys`], [`payments`] and [`names`] answer questions, [`thread`] does all of this away
 //! from the thread of the node. [`key_table`] finds the rows with a key. `actors::index` sends the blocks.
-//! [`sums`] has reports and turnover.
+//! [`sums`] has reports and turnover, and [`duplicates`] compares the payments of replaced cards.
 
 mod account;
 mod book;
+mod duplicates;
 mod entries;
 mod filter;
 mod key_table;

@@ -177,6 +177,9 @@ impl ChainIndex {
         if next.is_some() || search.options.before.is_some() {
             self.add_later_payments(&mut entries)?;
         }
+        for payment in entries.iter_mut().filter(|entry| entry.is_payment()) {
+            self.add_first_card(payment)?;
+        }
         Ok(SearchPage { entries, next })
     }
 
@@ -265,7 +268,7 @@ impl ChainIndex {
     }
 
     /// Returns the newest positions before `end` that may have a key.
-    fn positions(&self, key: SearchKey<'_>, end: u64) -> io::Result<Vec<u64>> {
+    pub(super) fn positions(&self, key: SearchKey<'_>, end: u64) -> io::Result<Vec<u64>> {
         let mut positions = Vec::new();
         let _ = self.keys.search(key.hash(), end, &mut |position| {
             positions.push(position);

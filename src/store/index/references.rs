@@ -83,7 +83,7 @@ impl SearchKey<'_> {
     }
 }
 
-/// Two payments of different sites for which an account has used the same reference (S11).
+/// Two payments with one reference, by two sites for the same account (S11), or by two cards of one customer (C20).
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct PaidTwice {
     pub(super) account: AccountId,
@@ -177,7 +177,7 @@ impl ChainIndex {
     }
 
     /// Adds an entry to `paid_twice` if another site has used its reference for the same account. Call it before the
-    /// entry's own keys are added. A payment with several payers is recorded once.
+    /// entry's own keys are added.
     pub(super) fn check_paid_twice(&mut self, id: TransferId, from: AccountId, details: &Details) -> io::Result<()> {
         let has_other_sites = self.has_references_of_remote_parts || from.is_remote_part();
         if !has_other_sites {
@@ -188,12 +188,16 @@ impl ChainIndex {
         let others =
             self.uses(from, reference)?.filter(|used| Debit::of_part(used.from).duplicates(Debit::of_part(from)));
         let Some(other) = others.min_by_key(|used| used.height) else { return Ok(()) };
-        let twice = PaidTwice { account: from.whole(), reference: reference.clone(), ids: [other.id, id] };
-        let is_same_payment = |last: &PaidTwice| (last.ids[1], &last.reference) == (id, reference);
+        self.report_paid_twice(PaidTwice { account: from.whole(), reference: reference.clone(), ids: [other.id, id] });
+        Ok(())
+    }
+
+    /// Adds a duplicate to `paid_twice`. A payment with several payers is recorded once.
+    pub(super) fn report_paid_twice(&mut self, twice: PaidTwice) {
+        let is_same_payment = |last: &PaidTwice| (last.ids[1], &last.reference) == (twice.ids[1], &twice.reference);
         if !self.paid_twice.last().is_some_and(is_same_payment) {
             self.paid_twice.push(twice);
         }
-        Ok(())
     }
 
     /// Returns the payment for which each part of an account used a reference. Old banks may have used several spellings

@@ -7,7 +7,7 @@ use std::io;
 use serde::{Deserialize, Serialize};
 
 use super::book::ChainIndex;
-use super::past::Cursor;
+use super::past::{Cursor, FoundEntry};
 use crate::types::{AccountId, Amount};
 
 /// Number of replaced accounts in which the payment of a refund is searched.
@@ -26,6 +26,11 @@ impl Replacements {
         if replaced.last() != Some(&old.whole()) {
             replaced.push(old.whole());
         }
+    }
+
+    /// Returns the account that `new` has replaced first.
+    pub(super) fn first_of(&self, new: AccountId) -> Option<AccountId> {
+        self.0.get(&new.whole())?.first().copied()
     }
 
     /// Returns the accounts that `account` has replaced, the latest first, and then those that these had replaced.
@@ -53,22 +58,16 @@ impl ChainIndex {
         new: AccountId,
         logged_ms: Option<u64>,
     ) -> io::Result<Option<u64>> {
-        let newest = self.parts_of(new).into_iter().filter_map(|part| self.newest_of(part)).collect();
-
         // Collect the position and the time of the replacement, and of the entries that show a use of the card.
         let mut replacements = Vec::new();
         let mut uses = Vec::new();
-        for Cursor { account, mut at } in self.seek_number(newest, FIRST_ENTRIES + 1)? {
-            while at.number > 0 {
-                let found = self.find(account, at)?;
-                let details = self.read_entry(at.position, false)?.details_with_row();
-                let is_replacement = details.is_some_and(|(row, _)| row.replaces_payer());
-                if is_replacement && found.entry.other.is_some_and(|other| other.whole() == old) {
-                    replacements.push((at.position, found.time_ms()));
-                } else if is_replacement || found.entry.credit > Amount::ZERO {
-                    uses.push((at.position, found.time_ms()));
-                }
-                at = found.previous;
+        for (position, found) in self.first_entries(new)? {
+            let details = self.read_entry(position, false)?.details_with_row();
+            let is_replacement = details.is_some_and(|(row, _)| row.replaces_payer());
+            if is_replacement && found.entry.other.is_some_and(|other| other.whole() == old) {
+                replacements.push((position, found.time_ms()));
+            } else if is_replacement || found.entry.credit > Amount::ZERO {
+                uses.push((position, found.time_ms()));
             }
         }
 
@@ -76,6 +75,22 @@ impl ChainIndex {
         let (position, time_ms) = replacements.into_iter().min().unwrap_or((u64::MAX, logged_ms.unwrap_or(u64::MAX)));
         let is_merger = uses.iter().any(|(used_at, used_ms)| *used_at < position && *used_ms <= time_ms);
         Ok((!is_merger).then_some(time_ms))
+    }
+
+    /// Returns the first entries of a card at all its sites, with their positions.
+    pub(super) fn first_entries(&self, card: AccountId) -> io::Result<Vec<(u64, FoundEntry)>> {
+        let newest = self.parts_of(card).into_iter().filter_map(|part| self.newest_of(part)).collect();
+
+        let mut entries = Vec::new();
+        for Cursor { account, mut at } in self.seek_number(newest, FIRST_ENTRIES + 1)? {
+            while at.number > 0 {
+                let found = self.find(account, at)?;
+                let previous = found.previous;
+                entries.push((at.position, found));
+                at = previous;
+            }
+        }
+        Ok(entries)
     }
 }
 

@@ -12,6 +12,7 @@ use tokio::sync::oneshot;
 use tracing::warn;
 
 use super::book::ChainIndex;
+use super::duplicates::Successors;
 use super::names::{ReadAccess, SortedNames};
 use super::new_references::ReferenceFilter;
 use super::past::{BalanceScan, PAGE_READS};
@@ -111,6 +112,7 @@ pub(crate) struct IndexThread {
     reached: Arc<AtomicU64>,
     unreadable: Arc<AtomicBool>,
     paid_twice: Arc<AtomicU64>,
+    successors: Successors,
 }
 
 impl IndexThread {
@@ -120,12 +122,14 @@ impl IndexThread {
         let reached = Arc::<AtomicU64>::default();
         let unreadable = Arc::<AtomicBool>::default();
         let paid_twice = Arc::<AtomicU64>::default();
+        let successors = Successors::default();
         let worker = Worker {
             path,
             genesis,
             reached: reached.clone(),
             unreadable: unreadable.clone(),
             paid_twice: paid_twice.clone(),
+            successors: successors.clone(),
             index: None,
             added: Vec::new(),
             filter,
@@ -133,10 +137,15 @@ impl IndexThread {
             scans: VecDeque::new(),
         };
         std::thread::Builder::new().name("index".to_owned()).spawn(move || worker.run(&queue))?;
-        Ok(Self { jobs, reached, unreadable, paid_twice })
+        Ok(Self { jobs, reached, unreadable, paid_twice, successors })
     }
 
-    /// Returns the number of payments that were added since the last call, and whose order another site had paid.
+    /// Adds the replacements that are in force when the node starts. Call this before any block is added.
+    pub(crate) fn start_with_replacements(&self, replacements: &[(AccountId, AccountId)]) {
+        self.successors.extend(replacements);
+    }
+
+    /// Returns the number of payments that were added since the last call, and whose order had been paid before.
     pub(crate) fn take_paid_twice(&self) -> u64 {
         self.paid_twice.swap(0, Ordering::Relaxed)
     }
@@ -183,6 +192,7 @@ struct Worker {
     reached: Arc<AtomicU64>,
     unreadable: Arc<AtomicBool>,
     paid_twice: Arc<AtomicU64>,
+    successors: Successors,
     /// `None` until the file is open, and after an error.
     index: Option<ChainIndex>,
     /// The nodes that the chain has added, in their order. A site may be added while the process runs.
@@ -279,7 +289,8 @@ impl Worker {
 
         let reached = |height: Height| self.reached.store(height.0, Ordering::Relaxed);
         let open = || ChainIndex::open(&self.path, self.genesis.clone(), self.added.clone(), height, tip, reached);
-        let index = when_unlocked(open).map_err(|error| self.describe_error(&error))?;
+        let mut index = when_unlocked(open).map_err(|error| self.describe_error(&error))?;
+        index.successors = self.successors.clone();
 
         let height = index.height;
         reached(height);
@@ -307,8 +318,8 @@ impl Worker {
                 account = mask_cards(&account.to_string()),
                 reference = printable(&mask_reference(&reference)),
                 ids = format!("{one} {other}"),
-                "two sites have paid the same reference; paxbank outcome ID shows it in full, and paxbank find \
-                 --reference prints the command for the refund"
+                "two sites have paid the same reference, or a lost card and its replacement have; paxbank outcome ID \
+                 shows it in full, and paxbank find --reference prints the command for the refund"
             );
             self.paid_twice.fetch_add(1, Ordering::Relaxed);
         }

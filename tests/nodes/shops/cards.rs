@@ -187,10 +187,7 @@ async fn an_order_is_paid_once_while_its_home_is_up_or_down_and_reported_if_two_
     let (_, metrics) = http.get("/metrics").await;
     assert!(metrics.as_str().unwrap().contains("\npaxbank_paid_twice_total 1\n"), "{metrics}");
     let doctor = text(&bank, "doctor").await;
-    assert!(
-        doctor.contains("has found 1 duplicate payment at two sites") && doctor.contains("paxbank find"),
-        "{doctor}"
-    );
+    assert!(doctor.contains("has found 1 duplicate payment since") && doctor.contains("paxbank find"), "{doctor}");
     ends(&bank, 0, &format!("{refund} --wait settled")).await;
     assert!(!find().await.contains("--for"));
     for site in ["A", "C"] {

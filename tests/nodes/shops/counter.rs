@@ -17,7 +17,7 @@ const CARDS: [(&str, u64); 6] =
 const SHOPS: [(&str, u64); 4] = [("sales@A", 100), ("sales@B", 100), ("sales@C", 100), ("float@C", 30)];
 
 /// Starts a site. C advances up to 20, and serves HTTP.
-async fn run(bank: &mut Bank, name: &'static str) {
+pub(super) async fn run(bank: &mut Bank, name: &'static str) {
     let mut arguments = bank.arguments_with(name, &[&CARDS[..], &SHOPS].concat());
     if name == "C" {
         arguments.extend(["--advance=float@C=20", "--http-listen=127.0.0.1:0"].map(str::to_owned));

@@ -1,10 +1,11 @@
-//! Tests of orders that two sites have paid (S11), and of the refunds of their duplicates.
+//! Tests of orders that two sites or two cards of a customer have paid (S11, C20), and of the refunds of their duplicates.
 
 use paxos_banking::client::{Details, Transfer};
 use paxos_banking::ledger::Wait;
 use paxos_banking::types::{Amount, TransferId};
 use serde_json::json;
 
+use super::counter::{self, set_line, until_totals};
 use crate::common::bank::{Bank, NAMES, Stores, account};
 use crate::common::commands::{ends, run_json};
 use crate::common::proxy::Way;
@@ -97,4 +98,31 @@ async fn s11_after_the_refund_of_a_duplicate_an_order_is_answered_with_the_payme
     ends(&bank, 0, &format!("transfer shop@C card@A 30 --for {} --wait settled", ids[0])).await;
     let unpaid = ends(&bank, 0, "transfer card@A shop@C --up-to 50 --reference unequal").await;
     assert_eq!(unpaid["refunded"], unpaid["amount"], "both payments came back: {unpaid}");
+}
+
+#[tokio::test]
+async fn c20_doctor_and_find_report_an_order_that_a_lost_card_and_its_replacement_have_paid() {
+    let mut bank = counter::bank().await;
+    set_line(&bank, false).await;
+    let first = ends(&bank, 0, "transfer old@A sales@C 7 --at C --alone --reference order").await["id"].take();
+    ends(&bank, 0, "replace old@A new@B --at A").await;
+    ends(&bank, 0, "transfer new@B sales@C 7 --at B --alone --reference order --wait settled").await;
+
+    // Only the node's state tells the restarted index that the replacement is in force.
+    bank.kill("A").await;
+    counter::run(&mut bank, "A").await;
+    set_line(&bank, true).await;
+    bank.all_ready().await;
+    bank.settled().await;
+
+    let found = ends(&bank, 0, "find --reference order").await;
+    let marks = [0, 1].map(|row| &found["payments"][row]["duplicate_of"]);
+    assert_eq!(json!(marks), json!([first, null]), "{found}");
+    let doctor = text(&bank, "doctor").await;
+    assert!(doctor.contains("has found 1 duplicate payment"), "{doctor}");
+
+    let lines = text(&bank, "find --reference order").await;
+    let refund = lines.lines().find_map(|line| line.split_once("to refund this one: paxbank "));
+    ends(&bank, 0, refund.unwrap_or_else(|| panic!("{lines}")).1).await;
+    until_totals(&bank, &[("new@B", 43), ("sales@C", 107)]).await;
 }

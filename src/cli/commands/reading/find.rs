@@ -25,8 +25,8 @@ continues it.
 The Idempotency-Key of a payment or a batch also finds its payments, and the reference of a hold finds its charge. Holds,
 openings and changes of accounts are listed after the payments. They do not count for the exit status.
 
-If two sites paid the same reference for one account during a network partition, the later payment is marked as a
-duplicate and shown with the command that refunds it, unless the earlier one was refunded.
+If two sites paid the same reference for one account, or a lost card and its replacement both paid it, the later
+payment is marked as a duplicate and shown with the command that refunds it, unless the earlier one was refunded.
 
 Exit status: 0 found, 1 not found, 2 usage error or no node has an index, 3 no node could answer, 4 not found, but a
 node was unreachable.";
@@ -140,5 +140,6 @@ fn duplicate_text(findings: &Findings<Referred>, paid: &Referred) -> String {
             format!("to refund this one: {refund}")
         },
     );
-    format!("\n  Paid twice: another site was first, with the id {}; {advice}", first.id)
+    let other = if first.from.home() == paid.from.home() { "card of this customer" } else { "site" };
+    format!("\n  Paid twice: another {other} was first, with the id {}; {advice}", first.id)
 }

@@ -396,12 +396,12 @@ fn check_clocks(report: &StatusReport, findings: &mut CheckResults) {
     }
 }
 
-/// Reports the orders that two sites have paid (S11). All nodes find the same ones, but each counts since its start.
+/// Reports the orders that were paid twice (S11, C20). All nodes find the same ones, but each counts since its start.
 fn check_duplicates(statuses: &[&Status], findings: &mut CheckResults) {
     let counts = statuses.iter().filter_map(|status| Some((status.conditions().paid_twice?, status.node)));
     let Some((count, node)) = counts.max() else { return };
 
     let payments = if count.get() == 1 { "payment" } else { "payments" };
-    let message = format!("node {node} has found {count} duplicate {payments} at two sites since it started");
+    let message = format!("node {node} has found {count} duplicate {payments} since it started");
     findings.warning(Fault::PaidTwice, "bank", message, DUPLICATES_ADVICE);
 }
