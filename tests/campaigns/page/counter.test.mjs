@@ -599,7 +599,8 @@ test('refunds and second cards', async (test) => {
         await submit(atA, 'Refund an order', { 'Order number': 'Z-1', 'Card': ANN, 'Amount': '2' });
         await shows(atA, /^Refunded 2\.00.*Card •••• 0931 Balance 2\.00/);
 
-        await knownAtB('Z-1');
+        // The sale may have been settled in an earlier block than its refund.
+        await until(async () => (await get(consoles.B, '/v1/payments?reference=Z-1')).payments?.some((row) => row.refunded_text));
         await atB.goto(`${consoles.B}/#/counter`);
         await submit(atB, 'Refund an order', { 'Order number': 'Z-1', 'Card': ANN, 'Amount': '4' });
         await shows(atB, /^Refund another card\?Already refunded: 2\.00.*0931 \(scanned\) gets 3\.00\sEUR and •••• 9302 gets 1\.00/);
