@@ -83,7 +83,7 @@ impl Server {
             queues.push(queue);
         }
 
-        let roster = Roster::default();
+        let roster = Roster::new()?;
         let (stop, stop_requested) = oneshot::channel();
         let (is_running, stopped) = oneshot::channel();
         spawn_thread("http-accept".to_owned(), move || async move {

@@ -3,13 +3,13 @@
 //! Such a client may wait for its response, as `nc -N` does, or it may be gone: TCP shows the same for both. So the
 //! server answers it, but limits the number of such requests that wait, because others need their slots.
 
-use std::mem::MaybeUninit;
 use std::sync::Arc;
 use std::time::Duration;
 
 use actix_web::HttpRequest;
 use actix_web::http::StatusCode;
-use socket2::Socket;
+use mio::net::TcpStream;
+use socket2::SockRef;
 use tokio::sync::Semaphore;
 use tokio::time::sleep;
 
@@ -24,10 +24,10 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
 /// A second handle of a connection's socket, because the HTTP library does not report the end of the input.
 #[derive(Clone, Default)]
-pub(in crate::http) struct SocketWatch(Option<Arc<Socket>>);
+pub(in crate::http) struct SocketWatch(Option<Arc<TcpStream>>);
 
 impl SocketWatch {
-    pub(in crate::http) fn new(socket: Arc<Socket>) -> Self {
+    pub(in crate::http) fn new(socket: Arc<TcpStream>) -> Self {
         Self(Some(socket))
     }
 
@@ -39,7 +39,7 @@ impl SocketWatch {
     pub(in crate::http) fn set_reset_on_close(&self, resets: bool) {
         if let Some(socket) = &self.0 {
             // This fails only if the connection has ended already.
-            drop(socket.set_linger(resets.then_some(Duration::ZERO)));
+            drop(SockRef::from(&**socket).set_linger(resets.then_some(Duration::ZERO)));
         }
     }
 
@@ -47,7 +47,7 @@ impl SocketWatch {
     pub(in crate::http) async fn closed(self) {
         loop {
             sleep(CHECK_INTERVAL).await;
-            if self.0.as_ref().is_some_and(|socket| matches!(socket.peek(&mut [MaybeUninit::uninit()]), Ok(0))) {
+            if self.0.as_ref().is_some_and(|socket| matches!(socket.peek(&mut [0]), Ok(0))) {
                 return;
             }
         }

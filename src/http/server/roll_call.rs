@@ -6,6 +6,9 @@
 //! The call wakes each such task, and ends when all of them have caught up. Idle connections are not asked, so a busy
 //! thread delays a call only if it has something to read.
 //!
+//! A call inspects only the *active* connections, so that idle ones cost nothing. A connection becomes active when its task
+//! is polled, or when the system reports input, and stays so until a call finds that it is not behind.
+//!
 //! A task has caught up after a poll that began after the call, and in which one of these happened:
 //!
 //! - It found its socket empty. The HTTP library runs the handler of a complete request in the same poll.
@@ -13,16 +16,18 @@
 //!   waiting for those would let one client delay the refusals of all others.
 
 use std::cell::Cell;
+use std::collections::BTreeSet;
 use std::future::poll_fn;
 use std::io::{self, ErrorKind, Read as _};
-use std::mem::MaybeUninit;
 use std::pin::{Pin, pin};
 use std::rc::Rc;
 use std::sync::{Arc, Mutex, Weak};
 use std::task::{Context, Poll, Waker, ready};
+use std::time::Duration;
 
 use actix_rt::net::{ActixStream, Ready};
-use socket2::{SockRef, Socket};
+use mio::{Events, Interest, Token};
+use socket2::SockRef;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::TcpStream;
 use tokio::sync::{mpsc, oneshot};
@@ -30,6 +35,7 @@ use tokio::task::coop;
 use tokio::time::{Instant, timeout_at};
 
 use crate::client::locked;
+use crate::http::CONNECTIONS_MAX;
 
 /// Asks for roll calls. With the default, which serves tests of the queue, each call ends at once.
 #[derive(Default)]
@@ -84,57 +90,107 @@ impl Drop for RollCall {
 }
 
 /// All connections of a server.
-#[derive(Default)]
 pub(super) struct Roster {
+    /// A new connection takes the position of a closed one.
     connections: Vec<Weak<Attendance>>,
+    /// The positions of the active connections, without those that only `inputs` knows of.
+    active: Arc<Mutex<BTreeSet<usize>>>,
+    /// Collects the sockets that get input. Nobody waits on it, so input wakes no further thread.
+    inputs: mio::Poll,
+    events: Events,
 }
 
 impl Roster {
+    pub(super) fn new() -> io::Result<Self> {
+        let events = Events::with_capacity(CONNECTIONS_MAX);
+        Ok(Self { connections: Vec::new(), active: Arc::default(), inputs: mio::Poll::new()?, events })
+    }
+
     /// Adds a connection for as long as the result lives. Its socket must be non-blocking.
     pub(super) fn add(&mut self, socket: &std::net::TcpStream) -> io::Result<Arc<Attendance>> {
-        let socket = Arc::new(SockRef::from(socket).try_clone()?);
-        let task = Mutex::new(TaskState { is_reading: false, calls: Vec::new(), waker: Waker::noop().clone() });
-        let attendance = Arc::new(Attendance { socket, task });
+        let closed = self.connections.iter().position(|connection| connection.strong_count() == 0);
+        let position = closed.unwrap_or(self.connections.len());
 
-        self.connections.retain(|connection| connection.strong_count() > 0);
-        self.connections.push(Arc::downgrade(&attendance));
+        let mut socket = mio::net::TcpStream::from_std(socket.try_clone()?);
+        self.inputs.registry().register(&mut socket, Token(position), Interest::READABLE)?;
+
+        let task = TaskState { is_reading: false, is_active: false, calls: Vec::new(), waker: Waker::noop().clone() };
+        let active = self.active.clone();
+        let attendance = Arc::new(Attendance { socket: socket.into(), task: task.into(), position, active });
+
+        match closed {
+            Some(position) => self.connections[position] = Arc::downgrade(&attendance),
+            None => self.connections.push(Arc::downgrade(&attendance)),
+        }
         Ok(attendance)
     }
 
     /// Passes a call to the connections that are behind.
-    pub(super) fn hold(&self, call: RollCall) {
+    pub(super) fn hold(&mut self, call: RollCall) {
         let call = Arc::new(call);
-        for connection in self.connections.iter().filter_map(Weak::upgrade) {
-            connection.call_if_behind(&call);
+        for position in self.take_active() {
+            if let Some(connection) = self.connections[position].upgrade() {
+                connection.call_if_behind(&call);
+            }
         }
+    }
+
+    /// Returns the positions of all active connections, which the caller must inspect.
+    fn take_active(&mut self) -> BTreeSet<usize> {
+        // Ask the system first. It does not report input that a task has just read, but that task is active by then.
+        let mut positions = BTreeSet::new();
+        loop {
+            if self.inputs.poll(&mut self.events, Some(Duration::ZERO)).is_err() {
+                positions.extend(0..self.connections.len());
+                break;
+            }
+            positions.extend(self.events.iter().map(|event| event.token().0));
+            if self.events.iter().count() < self.events.capacity() {
+                break;
+            }
+        }
+
+        positions.append(&mut locked(&self.active));
+        positions
     }
 }
 
 /// The state of a connection that other threads can inspect.
 pub(super) struct Attendance {
     /// A second handle of the connection's socket.
-    socket: Arc<Socket>,
+    socket: Arc<mio::net::TcpStream>,
     task: Mutex<TaskState>,
+    position: usize,
+    /// The roster's set. Lock it after `task`.
+    active: Arc<Mutex<BTreeSet<usize>>>,
 }
 
 struct TaskState {
     /// Set during each poll, and after a poll in which the task has not caught up.
     is_reading: bool,
+    /// True if a call will inspect this connection. It saves most polls the lock that all threads share.
+    is_active: bool,
     /// The calls since the last poll began.
     calls: Vec<Arc<RollCall>>,
     waker: Waker,
 }
 
 impl Attendance {
-    pub(super) fn socket(&self) -> Arc<Socket> {
+    pub(super) fn socket(&self) -> Arc<mio::net::TcpStream> {
         self.socket.clone()
     }
 
     fn call_if_behind(&self, call: &Arc<RollCall>) {
         // Check the socket first. If the task has just emptied it, the task is still reading, or has finished.
-        let has_input = matches!(self.socket.peek(&mut [MaybeUninit::uninit()]), Ok(1..));
+        // On Windows, only a peek that finds nothing makes mio report the next input.
+        let has_input = matches!(self.socket.peek(&mut [0]), Ok(1..));
         let mut task = locked(&self.task);
-        if has_input || task.is_reading {
+
+        task.is_active = has_input || task.is_reading;
+        if task.is_active {
+            // The system reports each input only once.
+            locked(&self.active).insert(self.position);
+
             // A thread that hangs must not collect the calls that have timed out.
             task.calls.retain(|earlier| earlier.is_awaited());
             task.calls.push(call.clone());
@@ -170,6 +226,11 @@ impl Attendance {
         task.is_reading = true;
         task.waker.clone_from(waker);
         calls.append(&mut task.calls);
+
+        if !task.is_active {
+            task.is_active = true;
+            locked(&self.active).insert(self.position);
+        }
     }
 }
 
@@ -272,7 +333,7 @@ mod tests {
 
     use super::*;
 
-    fn begin_call(roster: &Roster) -> oneshot::Receiver<()> {
+    fn begin_call(roster: &mut Roster) -> oneshot::Receiver<()> {
         let (waiter, ended) = oneshot::channel();
         roster.hold(RollCall { waiters: vec![waiter] });
         ended
@@ -294,10 +355,10 @@ mod tests {
         // The task reads single bytes, so it exhausts its cooperative budget several times.
         const LEN: usize = 1_000;
         for pauses_after in [1, 7, 128, LEN, usize::MAX] {
-            let mut roster = Roster::default();
+            let mut roster = Roster::new().unwrap();
             let (socket, _client) = connection_with_input(LEN);
             let attendance = roster.add(&socket).unwrap();
-            let mut calls = vec![begin_call(&roster)];
+            let mut calls = vec![begin_call(&mut roster)];
 
             let reading = Rc::<Reading>::default();
             let mut socket = CalledSocket::new(TcpStream::from_std(socket).unwrap(), reading.clone());
@@ -316,27 +377,60 @@ mod tests {
             while handled.get() < LEN {
                 assert!(calls.iter_mut().all(|call| call.try_recv().is_err()), "after {} bytes", handled.get());
                 assert!(task.as_mut().now_or_never().is_none());
-                calls.push(begin_call(&roster));
+                calls.push(begin_call(&mut roster));
                 tokio::task::yield_now().await;
             }
 
             assert!(task.as_mut().now_or_never().is_none());
-            calls.push(begin_call(&roster));
+            calls.push(begin_call(&mut roster));
             assert!(calls.iter_mut().all(|call| call.try_recv().is_ok()), "an idle connection delays no call");
         }
     }
 
+    #[test]
+    fn r20_a_call_inspects_no_idle_connection_but_each_that_is_behind_however_often_it_is_held() {
+        let mut roster = Roster::new().unwrap();
+        let mut connections = Vec::new();
+        for _ in 0..20 {
+            let (socket, client) = connection_with_input(1);
+            let attendance = roster.add(&socket).unwrap();
+            (&socket).read_exact(&mut [0]).unwrap();
+            connections.push((socket, client, attendance));
+        }
+        assert!(begin_call(&mut roster).try_recv().is_ok());
+        assert!(roster.take_active().is_empty());
+
+        // One connection gets input, and the task of another one is in a poll, in which it may have read a request.
+        let (socket, client, _) = &mut connections[3];
+        client.write_all(&[0]).unwrap();
+        while socket.peek(&mut [0]).is_err() {}
+        connections[7].2.begin_poll(&mut Vec::new(), Waker::noop());
+
+        for _ in 0..3 {
+            assert!(begin_call(&mut roster).try_recv().is_err());
+            assert_eq!(*locked(&roster.active), [3, 7].into());
+        }
+
+        // The successor of a closed connection is found at the same position.
+        connections.remove(7);
+        connections.remove(3);
+        assert!(begin_call(&mut roster).try_recv().is_ok());
+        let (socket, _client) = connection_with_input(1);
+        let _attendance = roster.add(&socket).unwrap();
+        assert_eq!(roster.take_active(), [3].into());
+    }
+
     #[tokio::test]
     async fn a_call_ends_with_its_connection_and_fails_without_a_server() {
-        let mut roster = Roster::default();
+        let mut roster = Roster::new().unwrap();
         let (socket, _client) = connection_with_input(1);
         let attendance = roster.add(&socket).unwrap();
-        let mut call = begin_call(&roster);
+        let mut call = begin_call(&mut roster);
         assert!(call.try_recv().is_err());
         drop(attendance);
         assert!(call.try_recv().is_ok());
 
         let (roll_calls, _) = RollCalls::open();
-        assert!(!roll_calls.hold(Instant::now() + std::time::Duration::from_secs(60)).await);
+        assert!(!roll_calls.hold(Instant::now() + Duration::from_secs(60)).await);
     }
 }
