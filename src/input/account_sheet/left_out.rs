@@ -139,13 +139,14 @@ impl LeftOutColumns {
 
     /// Fails if a column shows that a balance is in another currency, or is a debt.
     pub(super) fn check_qualifiers(&self) -> Result<(), TableError> {
-        for LeftOutColumn { title, qualifiers, .. } in self.columns.iter().filter(|column| !column.is_filtered()) {
-            if let Some((line, what)) = qualifiers.mistake() {
-                let shown = brief(title, 40);
-                let flag = ignore_flag(title);
-                let what = format!("in the column {shown:?}, {what}. If that column means something else, pass {flag}");
-                return Err(TableError { line, what });
-            }
+        for column @ LeftOutColumn { title, qualifiers, .. } in &self.columns {
+            let Some((line, what)) = qualifiers.mistake() else { continue };
+            let advice = match column.is_filtered() {
+                false => format!(". If that column means something else, pass {}", ignore_flag(title)),
+                true if qualifiers.is_certainly_of_units() => String::new(),
+                true => continue,
+            };
+            return Err(TableError { line, what: format!("in the column {:?}, {what}{advice}", brief(title, 40)) });
         }
         Ok(())
     }

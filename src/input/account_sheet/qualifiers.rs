@@ -21,6 +21,8 @@ pub(super) struct QualifierColumn {
     first_unit: Option<String>,
     /// The first row with money whose cell has another unit than its account.
     other_unit: Option<Finding>,
+    /// True if a cell names the unit of its account, so that the column cannot be one of shops with codes such as MAD.
+    has_own_unit: bool,
     has_only_marks: bool,
     /// True for a title such as `Dr/Cr`.
     names_both_sides: bool,
@@ -44,6 +46,7 @@ impl QualifierColumn {
             has_only_units: true,
             first_unit: None,
             other_unit: None,
+            has_own_unit: false,
             has_only_marks: true,
             names_both_sides: names_both_sides(title),
             has_credit: false,
@@ -63,8 +66,10 @@ impl QualifierColumn {
                 self.first_unit.get_or_insert_with(|| value.to_owned());
             }
             let differs = self.is_other_unit(account, value);
+            let is_own_unit = !differs && !Unit::of(account).is_none();
 
-            self.has_only_units = (!differs && !Unit::of(account).is_none()) || is_unit(value);
+            self.has_own_unit |= is_own_unit;
+            self.has_only_units = is_own_unit || is_unit(value);
             if differs && self.other_unit.is_none() {
                 self.other_unit = finding();
             }
@@ -108,6 +113,11 @@ impl QualifierColumn {
     pub(super) fn excluded_debts(&self) -> impl Iterator<Item = RowBalance> {
         let rows = self.excluded.iter().filter(|(_, value)| self.marks_debts() && DEBIT.has(&words_of(value).concat()));
         rows.map(|(row, _)| *row)
+    }
+
+    /// Returns true if the column has currencies, even though `--only` names it.
+    pub(super) fn is_certainly_of_units(&self) -> bool {
+        self.has_only_units && self.has_own_unit
     }
 
     /// Returns the first line whose balance would be misread, and the reason with advice.

@@ -114,6 +114,9 @@ async fn a_list_is_split_by_a_column_of_currencies_or_of_debts_under_any_title()
         assert_eq!(answer.json["total"], 1_250, "{flags}: {answer:?}");
     }
 
+    let dollars = in_euros("--only=Währung=USD", "Card;Balance;Währung\ngift-1;3.00;USD\ngift-2;12.50;EUR").await;
+    assert!(dollars.status == 2 && dollars.said.contains("\"USD\" is not the unit of gift-1"), "{dollars:?}");
+
     let without_unit = genesis("--only=Currency=EUR|--expect-total=7", file("Balance;Currency", "USD|EUR")).await;
     assert_eq!(funded(&without_unit), "+");
 }
