@@ -14,8 +14,9 @@ use crate::types::{Height, NodeId};
 use crate::wire::client::State;
 
 /// The pause before each collection, in milliseconds. A node's reading of another clock is up to three seconds old, so
-/// the first collection may be too early for a period that has just ended.
-const PAUSES_MS: [u64; 6] = [0, 250, 500, 500, 750, 1_000];
+/// the first collection may be too early for a period that has just ended. The mark of a limited shop is another three
+/// seconds behind the readings of the voters' clocks, so the pauses add up to six seconds.
+const PAUSES_MS: [u64; 9] = [0, 250, 500, 500, 750, 1_000, 1_000, 1_000, 1_000];
 
 /// A period that ends this soon by the client's clock may have ended by the clocks of the voters.
 const CLOCK_ERROR_MAX_MS: u64 = 3_600_000;
