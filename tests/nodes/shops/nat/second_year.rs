@@ -29,8 +29,9 @@ use super::guide::GUIDE;
 use super::machines::{Machines, steps};
 use crate::common::process::PATIENCE;
 
-/// The seed of a plain run. Its chores fill part of the minute until head office reports the dead backup.
-const SHORT_SEED: u64 = 8;
+/// The seeds of a plain run, with three voters and with one. The chores of the second fill part of the minute until head
+/// office reports the dead backup.
+const PLAIN_SEEDS: [u64; 2] = [3, 8];
 
 /// A year mostly waits, so several run side by side.
 const YEARS_AT_ONCE: usize = 4;
@@ -237,8 +238,9 @@ impl Operator {
 async fn a_chain_survives_its_second_year() {
     let variable = |name| std::env::var(name).ok().map(|number| number.parse::<u64>().unwrap());
     let seeds = match (variable("SECOND_YEAR_SEED"), variable("SECOND_YEAR_SEEDS")) {
-        (None, Some(count)) => 1..=count,
-        (seed, _) => seed.unwrap_or(SHORT_SEED)..=seed.unwrap_or(SHORT_SEED),
+        (Some(seed), _) => vec![seed],
+        (None, Some(count)) => (1..=count).collect(),
+        (None, None) => PLAIN_SEEDS.to_vec(),
     };
 
     let slots = Arc::new(Semaphore::new(YEARS_AT_ONCE));
@@ -253,7 +255,7 @@ async fn a_chain_survives_its_second_year() {
         });
         (seed, year)
     };
-    let years: Vec<_> = seeds.map(start).collect();
+    let years: Vec<_> = seeds.into_iter().map(start).collect();
 
     let mut failures = Vec::new();
     for (seed, year) in years {
