@@ -400,7 +400,7 @@ mod tests {
         assert!(begin_call(&mut roster).try_recv().is_ok());
         assert!(roster.take_active().is_empty());
 
-        // One connection gets input, and the task of another one is in a poll, in which it may have read a request.
+        // A connection gets input, and the task of another one is in a poll, in which it may have read a request.
         let (socket, client, _) = &mut connections[3];
         client.write_all(&[0]).unwrap();
         while socket.peek(&mut [0]).is_err() {}

@@ -73,7 +73,7 @@ impl WantedValues {
     }
 }
 
-/// One value of a flag.
+/// A single value of `--only`.
 pub(crate) struct WantedValue<'a>(pub(crate) &'a str);
 
 impl WantedValue<'_> {

@@ -1,6 +1,6 @@
 //! `paxbank restore --into`: brings back the head office that `paxbank init` has set up, or an invited voter (B9).
 //!
-//! That node becomes the only voter. Other voters rejoin with empty stores, and get their votes back afterwards.
+//! The restored node becomes the only voter. Other voters rejoin with empty stores, and get their votes back afterwards.
 //!
 //! The new store is built in a *staging* directory inside the store's directory, and its files get their final names
 //! last. An interrupted run therefore leaves nothing that a node would serve, and the next run starts over.
